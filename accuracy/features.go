@@ -43,20 +43,20 @@ func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
 		v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
 	calls := predicted.calls.inStage(v.Stage)
 	for i := range calls {
-		c := &calls[i]
+		call := &calls[i]
 		if includesPrefill {
-			t.byInstance[c.prefillInstance].addTimeBetween(
-				&split.Pools[c.prefillInstance.pool].Parts,
-				c.arrivalMs+c.frontMs,
-				c.arrivalMs+c.ttftMs,
+			t.byInstance[call.prefillInstance].addTimeBetween(
+				&split.Pools[call.prefillInstance.pool].Parts,
+				call.arrivalMs+call.frontMs,
+				call.arrivalMs+call.ttftMs,
 			)
-			split.OtherMs += (c.frontMs + c.transferMs) / float64(len(calls))
+			split.OtherMs += (call.frontMs + call.transferMs) / float64(len(calls))
 		}
 		if includesDecode {
-			t.byInstance[c.decodeInstance].addTimeBetween(
-				&split.Pools[c.decodeInstance.pool].Parts,
-				c.arrivalMs+c.ttftMs,
-				c.arrivalMs+c.e2eMs,
+			t.byInstance[call.decodeInstance].addTimeBetween(
+				&split.Pools[call.decodeInstance.pool].Parts,
+				call.arrivalMs+call.ttftMs,
+				call.arrivalMs+call.e2eMs,
 			)
 		}
 	}
@@ -104,15 +104,15 @@ func FeaturesOf(c *Case) (Features, bool) {
 	return FeaturesAt(c, s)
 }
 
-// FeaturesAt simulates a case under the factors of s and extracts its features. It returns false if
+// FeaturesAt simulates a case under the factors of setup and extracts its features. It returns false if
 // the case cannot be compared, has two pools, or has neither TPOT nor run time. [Outcome.Split] has
 // none of these limits.
-func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
-	features := Features{Setup: s}
+func FeaturesAt(c *Case, setup roofline.Setup) (Features, bool) {
+	features := Features{Setup: setup}
 	weigh := func(_ *Case, poolSetup *roofline.Setup) {
-		poolSetup.Factors = s.Factors
-		poolSetup.FrontMs = s.FrontMs
-		poolSetup.Front = s.Front
+		poolSetup.Factors = setup.Factors
+		poolSetup.FrontMs = setup.FrontMs
+		poolSetup.Front = setup.Front
 	}
 
 	samples := map[string]*fit.Sample{
@@ -139,10 +139,10 @@ func FeaturesAt(c *Case, s roofline.Setup) (Features, bool) {
 			(split.FrontMs+split.OtherMs+split.PassMs)/o.Slower(),
 			make([]float64, roofline.Groups+1)
 		for g, ms := range split.Pools[0].Parts {
-			sample.Parts[g] = ms / split.Pools[0].Parts.Ms() * (split.PassMs + split.OtherMs) / s.Factors[g]
+			sample.Parts[g] = ms / split.Pools[0].Parts.Ms() * (split.PassMs + split.OtherMs) / setup.Factors[g]
 		}
 		if split.FrontMs > 0 {
-			sample.Parts[roofline.Groups] = split.FrontMs / s.FrontMs * roofline.FrontMs
+			sample.Parts[roofline.Groups] = split.FrontMs / setup.FrontMs * roofline.FrontMs
 		}
 	}
 	return features, features.Token.Value+features.Run.Value > 0

@@ -50,12 +50,12 @@ func poolKeyPrefix(p *run.Pool) string {
 // longestRequest returns the tokens of the longest request: prompt plus output.
 func (c *Case) longestRequest() int {
 	longest := c.Input + c.Output
-	requests, err := c.loadSpec()
-	if err != nil || c.isStaticBatch() || requests.Kind == kindSteadyDecodes {
+	load, err := c.loadSpec()
+	if err != nil || c.isStaticBatch() || load.Kind == kindSteadyDecodes {
 		return longest
 	}
 
-	_ = trace.Each(requests.generateTrace(), func(task *trace.Task) error { // a generated trace has no errors
+	_ = trace.Each(load.generateTrace(), func(task *trace.Task) error { // a generated trace has no errors
 		for i := range task.Nodes {
 			longest = max(longest, int(task.Nodes[i].InputTokens)+int(task.Nodes[i].OutputTokens))
 		}

@@ -152,7 +152,7 @@ func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error
 	}
 
 	// Block counts can be predicted even if the load is unknown.
-	requests, loadErr := p.loadSpec()
+	load, loadErr := p.loadSpec()
 	if p.hasOnlyBlockCounts() {
 		loadErr = nil
 	}
@@ -170,16 +170,16 @@ func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error
 	}
 
 	if p.timelines == nil {
-		p.predictions, err = p.simulateLoad(ctx, requests, nil)
+		p.predictions, err = p.simulateLoad(ctx, load, nil)
 		return err
 	}
-	p.predictions, err = p.simulateLoad(ctx, requests, p.timelines)
+	p.predictions, err = p.simulateLoad(ctx, load, p.timelines)
 	if err != nil {
 		return err
 	}
 
 	// With a rate or two pools, [PoolSplit].Power is measured in a second run, in which the first pool is slower.
-	hasNoRate := requests.Rate == 0 && requests.Stages == nil
+	hasNoRate := load.Rate == 0 && load.Stages == nil
 	if len(p.plan.Pools) == 1 && hasNoRate {
 		return nil
 	}
@@ -190,7 +190,7 @@ func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error
 		firstPool.Latency.DecodeSpeedup,
 	)
 	if err == nil {
-		p.slowedPredictions, err = p.simulateLoad(ctx, requests, nil)
+		p.slowedPredictions, err = p.simulateLoad(ctx, load, nil)
 	}
 	return err
 }
@@ -250,24 +250,24 @@ func (p *casePredictor) buildLatencyModels() error {
 
 // simulateLoad runs the requests on the plan.
 func (p *casePredictor) simulateLoad(
-	ctx context.Context, requests *loadSpec, passes cluster.PassObserver,
+	ctx context.Context, load *loadSpec, passes cluster.PassObserver,
 ) (_ *predictions, err error) {
 	var calls callResults
-	if requests.Kind == kindSteadyDecodes {
-		return predictSteadyDecodes(requests, p.plan.Pools[0].Model)
+	if load.Kind == kindSteadyDecodes {
+		return predictSteadyDecodes(load, p.plan.Pools[0].Model)
 	}
 
 	if p.isStaticBatch() {
 		calls, err = predictStaticBatch(p.Case, p.plan.Pools[0].Model, passes)
 	} else {
-		calls, err = simulateTrace(ctx, p.plan, requests.generateTrace(), passes)
+		calls, err = simulateTrace(ctx, p.plan, load.generateTrace(), passes)
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	// Stage 0 of such a load only prepares the caches.
-	if requests.Kind == kindRepeats {
+	if load.Kind == kindRepeats {
 		calls = calls.inStage("1")
 	}
 	return predictionsOf(p.Case, p.plan, calls), nil

@@ -262,23 +262,23 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 		n := int(s[0] * s[1])
 		outputs := l.Output.sample(n, r)
 		for i, ms := range l.arrivalTimes(n, s[0], r) {
-			t := singleCallTask(len(tasks), float64(stageMs*float64(stage))+ms,
+			task := singleCallTask(len(tasks), float64(stageMs*float64(stage))+ms,
 				int32(l.Prefix+l.Question), outputs[i])
 
 			// A prompt is its group's shared prefix, followed by its question. Equal names give equal tokens.
-			prompt, question := order[i%len(order)], t.ID
+			prompt, question := order[i%len(order)], task.ID
 			if l.PerGroup > 0 {
 				question = strconv.Itoa(prompt)
 			}
-			t.Nodes[0].Input = trace.PrivatePrompt(question, l.Question)
+			task.Nodes[0].Input = trace.PrivatePrompt(question, l.Question)
 			if l.Prefix > 0 {
-				t.Nodes[0].Input = trace.PrivatePrompt(
+				task.Nodes[0].Input = trace.PrivatePrompt(
 					fmt.Sprint("group ", prompt%l.Groups),
 					l.Prefix,
 				).
-					Extend(l.Prefix, t.Nodes[0].Input)
+					Extend(l.Prefix, task.Nodes[0].Input)
 			}
-			tasks = append(tasks, t)
+			tasks = append(tasks, task)
 		}
 	}
 	return tasks
@@ -286,13 +286,13 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 
 // sessionTasks gives each session the tools' outputs in an order of its own.
 func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
-	for s, ms := range l.arrivalTimes(l.Sessions, l.Rate, r) {
-		t := &trace.Task{ID: strconv.Itoa(s), ReleaseMs: ms}
+	for session, ms := range l.arrivalTimes(l.Sessions, l.Rate, r) {
+		task := &trace.Task{ID: strconv.Itoa(session), ReleaseMs: ms}
 		outputs := l.Output.sample(1+len(l.Added), r)
 		var context *token.Seq
 		for turn, added := range append([]int{l.First}, shuffle(slices.Clone(l.Added), r)...) {
 			node := trace.Node{
-				ID: fmt.Sprint(s, "/", turn), Session: t.ID, Kind: trace.LLM,
+				ID: fmt.Sprint(session, "/", turn), Session: task.ID, Kind: trace.LLM,
 				Turn: int32(turn), Extends: int32(turn - 1), OutputTokens: outputs[turn],
 			}
 
@@ -309,9 +309,9 @@ func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 			node.InputTokens, context =
 				int32(node.Input.Len()),
 				node.Input.Extend(node.Input.Len(), node.Output)
-			t.Nodes = append(t.Nodes, node)
+			task.Nodes = append(task.Nodes, node)
 		}
-		tasks = append(tasks, t)
+		tasks = append(tasks, task)
 	}
 	return tasks
 }

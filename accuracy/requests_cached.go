@@ -17,32 +17,32 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	}
 
 	for round := 1; round <= l.Rounds; round++ {
-		t := &trace.Task{ID: fmt.Sprint(round), ReleaseMs: stageMs * float64(round)}
+		task := &trace.Task{ID: fmt.Sprint(round), ReleaseMs: stageMs * float64(round)}
 		for i, client := range shuffle(order, r) {
-			n := trace.Node{
+			node := trace.Node{
 				ID:           fmt.Sprint(round, "/", client),
 				Kind:         trace.LLM,
 				Extends:      -1,
 				OutputTokens: int32(l.Output.lowOrMean()),
 			}
-			n.Input = trace.PrivatePrompt(n.ID, int(l.Input.lowOrMean()))
+			node.Input = trace.PrivatePrompt(node.ID, int(l.Input.lowOrMean()))
 			if past := histories[client]; past != nil {
-				n.Input = past.Extend(past.Len(), n.Input)
+				node.Input = past.Extend(past.Len(), node.Input)
 			}
-			n.InputTokens = int32(n.Input.Len())
+			node.InputTokens = int32(node.Input.Len())
 
 			// Each call waits for the one Parallel places before it, so at most Parallel calls run at once.
 			if i >= l.Parallel {
-				n.After = []trace.Edge{{From: int32(i - l.Parallel), Trigger: trace.Completion}}
+				node.After = []trace.Edge{{From: int32(i - l.Parallel), Trigger: trace.Completion}}
 			}
 
-			histories[client] = n.Input.Extend(
-				n.Input.Len(),
-				trace.Generated(n.ID, int(n.OutputTokens)),
+			histories[client] = node.Input.Extend(
+				node.Input.Len(),
+				trace.Generated(node.ID, int(node.OutputTokens)),
 			)
-			t.Nodes = append(t.Nodes, n)
+			task.Nodes = append(task.Nodes, node)
 		}
-		tasks = append(tasks, t)
+		tasks = append(tasks, task)
 	}
 	return tasks
 }

@@ -23,7 +23,7 @@ import (
 
 // resolvePlan resolves the case's settings, followed by overrides, as `reprise simulate` does.
 func (c *Case) resolvePlan(overrides ...string) (*run.Plan, error) {
-	set, err := c.Settings()
+	settings, err := c.Settings()
 	if err != nil {
 		return nil, err
 	}
@@ -31,13 +31,13 @@ func (c *Case) resolvePlan(overrides ...string) (*run.Plan, error) {
 	gpuFile, err := c.writeGPUFile()
 	if gpuFile != "" {
 		defer os.Remove(gpuFile) // the plan keeps what it has read
-		set = append(set, "latency.gpu="+gpuFile)
+		settings = append(settings, "latency.gpu="+gpuFile)
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	resolved, err := config.Load(config.Sources{Set: append(set, overrides...), Traceless: true})
+	resolved, err := config.Load(config.Sources{Set: append(settings, overrides...), Traceless: true})
 	if err != nil {
 		message := firstStatement(err)
 
@@ -94,7 +94,7 @@ func simulateTrace(
 				}
 			}
 
-			c := callResult{
+			call := callResult{
 				arrivalMs:       r.ArrivalMs,
 				ttftMs:          r.TTFTMs(),
 				tpotMs:          r.TPOTMs(),
@@ -110,12 +110,12 @@ func simulateTrace(
 
 			// A call with a handoff had its prefill in the first pool and its decode in the second.
 			if h := r.Handoff; h != nil {
-				c.prefillInstance.instance, c.decodeInstance.pool = h.PrefillInstance, 1
+				call.prefillInstance.instance, call.decodeInstance.pool = h.PrefillInstance, 1
 				if ms := h.ActivatedMs - max(h.HeldMs, h.ReservedMs); ms > 0 {
-					c.transferMs = ms
+					call.transferMs = ms
 				}
 			}
-			calls = append(calls, c)
+			calls = append(calls, call)
 		},
 	})
 	return calls, cmp.Or(err, ctx.Err(), incompleteErr)
@@ -138,28 +138,28 @@ func (list callResults) aggregate() *Served {
 	originMs := list[0].arrivalMs
 
 	for i := range list {
-		c := &list[i]
-		served.TTFT = append(served.TTFT, c.ttftMs)
-		served.TPOT = append(served.TPOT, c.tpotMs)
-		served.E2E = append(served.E2E, c.e2eMs)
-		served.Arrival = append(served.Arrival, c.arrivalMs)
+		call := &list[i]
+		served.TTFT = append(served.TTFT, call.ttftMs)
+		served.TPOT = append(served.TPOT, call.tpotMs)
+		served.E2E = append(served.E2E, call.e2eMs)
+		served.Arrival = append(served.Arrival, call.arrivalMs)
 		served.Tokens, served.promptTokens =
-			served.Tokens+int64(c.outputTokens),
-			served.promptTokens+int64(c.inputTokens)
-		served.cachedTokens += int64(c.cachedTokens)
+			served.Tokens+int64(call.outputTokens),
+			served.promptTokens+int64(call.inputTokens)
+		served.cachedTokens += int64(call.cachedTokens)
 
 		// The pause between stages is no part of the run.
-		if i > 0 && c.arrivalMs-list[i-1].arrivalMs > stageMs/2 {
-			originMs = c.arrivalMs - served.ClockMs
+		if i > 0 && call.arrivalMs-list[i-1].arrivalMs > stageMs/2 {
+			originMs = call.arrivalMs - served.ClockMs
 		}
-		served.ClockMs = max(served.ClockMs, c.arrivalMs+c.e2eMs-originMs)
+		served.ClockMs = max(served.ClockMs, call.arrivalMs+call.e2eMs-originMs)
 
 		// A task spans from its first arrival to its last end.
-		span, known := spanByTask[c.task]
+		span, known := spanByTask[call.task]
 		if !known {
-			span[0], taskOrder = c.arrivalMs, append(taskOrder, c.task)
+			span[0], taskOrder = call.arrivalMs, append(taskOrder, call.task)
 		}
-		spanByTask[c.task] = [2]float64{span[0], max(span[1], c.arrivalMs+c.e2eMs)}
+		spanByTask[call.task] = [2]float64{span[0], max(span[1], call.arrivalMs+call.e2eMs)}
 	}
 
 	for _, name := range taskOrder {

@@ -78,7 +78,7 @@ func wekaFiles() []string {
 // largeWorkloads lists large deployments on the hour of chat. Those that agents use also run on Weka's traces of
 // coding agents, if REPRISE_TRACES has them.
 func largeWorkloads(chat traceSource) (list []workload) {
-	runsAgents := wekaFiles()
+	agentFiles := wekaFiles()
 	eagle, stages := speculativeSetting("eagle", eagleRates), "engine.pipeline_parallel_size=2"
 	const hybrid = "--gpu h200-sxm --tp 2 --instances 8 --router kv_router --model "
 
@@ -109,11 +109,11 @@ func largeWorkloads(chat traceSource) (list []workload) {
 			trace:   chat,
 			command: slices.Concat([]string{"simulate", "{trace}"}, d.flags),
 		})
-		if d.agents && len(runsAgents) > 0 {
+		if d.agents && len(agentFiles) > 0 {
 			load := commandArgs("--concurrency 64", "arrival.profile.duration_s=1800")
 			list = append(list, workload{
 				name:    "large-" + d.name + "-agents",
-				command: slices.Concat([]string{"simulate"}, runsAgents, load, d.flags),
+				command: slices.Concat([]string{"simulate"}, agentFiles, load, d.flags),
 			})
 		}
 	}

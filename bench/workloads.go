@@ -93,12 +93,12 @@ var (
 
 // allWorkloads lists the workloads in the order of the report.
 func allWorkloads() []workload {
-	chat, chatFigures := hourOfChat()
+	chat, chatMetrics := hourOfChat()
 	return slices.Concat([]workload{
-		{name: "chat", trace: chat, settings: poolSettings(referenceRules, 8), want: chatFigures, runsOnPeers: true},
+		{name: "chat", trace: chat, settings: poolSettings(referenceRules, 8), want: chatMetrics, runsOnPeers: true},
 		{name: "uniform-10k", trace: uniformTrace(10_000, 512, 512, 5), settings: poolSettings(referenceRules, 8),
 			want: summaryMetrics{70660.53450800032, 6561.707295156094, 0}, runsOnPeers: true},
-	}, nvidiaWorkloads(chat, chatFigures != summaryMetrics{}), deploymentWorkloads(chat),
+	}, nvidiaWorkloads(chat, chatMetrics != summaryMetrics{}), deploymentWorkloads(chat),
 		largeWorkloads(chat), searchWorkloads(chat), defaultSearches(),
 		agentSizing(), hybridWorkloads(chat), growthWorkloads(), depthWorkloads(),
 		scaleWorkloads(chat), populationWorkloads(), longOutputWorkloads())
@@ -326,7 +326,7 @@ func scaleWorkloads(chat traceSource) []workload {
 
 // populationWorkloads show how cost follows the users and the time. Each instance has 25 users.
 func populationWorkloads() []workload {
-	newWorkload := func(name string, users, windowS int, against string, more ...string) workload {
+	newWorkload := func(name string, users, windowS int, relativeTo string, more ...string) workload {
 		settings := llama("arrival.users="+strconv.Itoa(users),
 			"cluster.num_instances="+strconv.Itoa(users/25), "metrics.window_s="+strconv.Itoa(windowS),
 			"cluster.router.mode=session_affinity", noLog)
@@ -334,7 +334,7 @@ func populationWorkloads() []workload {
 			name:       name,
 			trace:      agentTrace(),
 			numUsers:   users,
-			relativeTo: against,
+			relativeTo: relativeTo,
 			settings:   slices.Concat(settings, more),
 		}
 	}
@@ -349,11 +349,11 @@ func populationWorkloads() []workload {
 
 // longOutputWorkloads show that a generated block costs the same, however long the session before it is.
 func longOutputWorkloads() []workload {
-	newWorkload := func(name, against string, more ...string) workload {
+	newWorkload := func(name, relativeTo string, more ...string) workload {
 		return workload{
 			name:       name,
 			trace:      reasoningTrace(),
-			relativeTo: against,
+			relativeTo: relativeTo,
 			settings:   llama(append(more, noLog)...),
 		}
 	}

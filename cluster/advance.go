@@ -62,8 +62,8 @@ type roundCursor struct {
 	numSeen    int
 }
 
-// observeNewRound reports whether the pool has begun another round since the last call.
-func (c *roundCursor) observeNewRound() bool {
+// moveToLatest reports whether the pool has begun another round since the last call.
+func (c *roundCursor) moveToLatest() bool {
 	if c.poolRounds == nil || c.numSeen == c.poolRounds.numExtra {
 		return false
 	}
@@ -74,7 +74,7 @@ func (c *roundCursor) observeNewRound() bool {
 // catchUp runs a lagging instance through the first round of an instant, once its pool has begun another round. An
 // instance that was on time would have scheduled a pass then, without the requests that arrive in later rounds.
 func (in *Instance) catchUp() {
-	if !in.roundCursor.observeNewRound() {
+	if !in.roundCursor.moveToLatest() {
 		return
 	}
 
@@ -138,15 +138,15 @@ func (in *Instance) NowMs() float64 { return in.timeline.nowMs }
 // the pair must learn of on time. Decode passes before that time can run later, all at once. It returns +Inf if nothing
 // will happen.
 func (in *Instance) NextMs() float64 {
-	t := &in.timeline
-	if t.schedulerDue {
-		return t.nowMs
+	timeline := &in.timeline
+	if timeline.schedulerDue {
+		return timeline.nowMs
 	}
 
 	eventMs, passEnds := in.nextEventMs()
 	// Any pass may concern a caller that streams tokens, a pending hand-off, or a placement that is told of admissions.
 	watchedEachPass := in.stopsEachPass || in.handoffQueue.needsPolling() || in.placementNeeds&routing.Admission != 0
-	if !passEnds || watchedEachPass || t.zeroLengthPass() {
+	if !passEnds || watchedEachPass || timeline.hasZeroLengthPass() {
 		return eventMs
 	}
 	// Nobody needs each pass. So skip to the pass in flight that has something to report, or else to the end of the
@@ -155,13 +155,13 @@ func (in *Instance) NextMs() float64 {
 		if in.queriesTiers() {
 			return eventMs
 		}
-		return t.passLog.End(pass)
+		return timeline.passLog.End(pass)
 	}
 
-	if t.full() && in.ensurePlan() {
+	if timeline.full() && in.ensurePlan() {
 		lastMs := in.plan.lastMs()
 		if in.queriesTiers() {
-			lastMs = in.plan.nextDecisionMs(t)
+			lastMs = in.plan.nextDecisionMs(timeline)
 		}
 		// A submission may cut the plan short, but the scheduler sees it only once the oldest pass has ended.
 		return min(lastMs, max(eventMs, in.inbound.inbox.nextMs()))
@@ -199,18 +199,18 @@ func (in *Instance) completePasses(n int) {
 // runScheduler schedules passes now until the timeline is full, as vLLM's EngineCore.step_with_batch_queue fills its
 // batch queue. If only decode passes follow, it commits them as a stretch, which moves the clock toward untilMs.
 func (in *Instance) runScheduler(untilMs float64) {
-	t := &in.timeline
-	t.schedulerDue = false
+	timeline := &in.timeline
+	timeline.schedulerDue = false
 
 	// Hand the engine the requests that have arrived by now.
-	for in.inbound.inbox.nextMs() <= t.nowMs {
+	for in.inbound.inbox.nextMs() <= timeline.nowMs {
 		in.dropPlanForArrival()
 		r := &in.inbound.inbox.pop().request
 		in.noteWaiting(r.Row, waitingPrompt{tokens: r.InputTokens})
 		in.engine.Submit(r)
 	}
 
-	for in.err == nil && !t.full() {
+	for in.err == nil && !timeline.full() {
 		if in.commitStretch(untilMs) {
 			continue
 		}
@@ -219,22 +219,22 @@ func (in *Instance) runScheduler(untilMs float64) {
 		}
 	}
 
-	if t.inFlight() > 0 || in.err != nil {
+	if timeline.inFlight() > 0 || in.err != nil {
 		return
 	}
 	// A request that even an idle engine cannot admit fails. Cancel wakes the scheduler for the requests behind it.
 	if row, reason, stuck := in.engine.Stuck(); stuck {
-		in.Cancel(row, metrics.Failed, reason, t.nowMs)
+		in.Cancel(row, metrics.Failed, reason, timeline.nowMs)
 	}
 }
 
 // scheduleStep runs one scheduler step. It reports whether another step at this instant may make progress.
 func (in *Instance) scheduleStep() bool {
-	t := &in.timeline
+	timeline := &in.timeline
 	in.plan.drop()
 	in.effects.Reset()
 	decision := in.engine.Schedule(&in.lastPass, &in.effects)
-	in.applyEffects(t.nowMs)
+	in.applyEffects(timeline.nowMs)
 	in.reporter.countPreempted(in.effects.Events)
 	in.tiers.collectEvents(in)
 
@@ -245,7 +245,7 @@ func (in *Instance) scheduleStep() bool {
 	if decision != engine.Decided {
 		// The step has produced no pass. In step_with_batch_queue an empty step joins the batch queue too, and the
 		// engine then waits for the pass in flight. So only an idle engine whose state has changed tries again at once.
-		return decision == engine.Changed && t.inFlight() == 0
+		return decision == engine.Changed && timeline.inFlight() == 0
 	}
 
 	cost, err := in.predictor.predictPass(&in.lastPass)
@@ -254,7 +254,7 @@ func (in *Instance) scheduleStep() bool {
 		return false
 	}
 
-	startMs := t.addPass(cost, in.lastPass.Continued)
+	startMs := timeline.addPass(cost, in.lastPass.Continued)
 	if in.partsMeter != nil { // the run splits each request's latency by cause
 		in.partsMeter.meterPass(in, startMs)
 	}

@@ -57,9 +57,9 @@ func (b *dpBarrier) predictStep(pricer latency.Pricer, ranks []latency.Pass) (la
 func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []float64) error {
 	ranks := b.rankPasses(&s.First, s.Peers)
 	rankMs := b.rankMs[:len(dst)]
-	sums := b.stepWaitMs[:len(dst)]
+	sumsMs := b.stepWaitMs[:len(dst)]
 	clear(dst)
-	clear(sums)
+	clear(sumsMs)
 
 	// Time each rank alone. For each step, dst gets the longest of the ranks' times, and sums gets their total.
 	for r := range ranks {
@@ -70,7 +70,7 @@ func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []flo
 			return err
 		}
 		for i, ms := range rankMs {
-			sums[i] += ms
+			sumsMs[i] += ms
 			if ms > dst[i] {
 				dst[i] = ms
 			}
@@ -86,10 +86,10 @@ func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []flo
 	}
 
 	// Turn each step's sum of rank times into the step's total wait.
-	for i := range sums {
-		sums[i] = waitMs(len(ranks), slowest[i], sums[i], dst[i])
+	for i := range sumsMs {
+		sumsMs[i] = waitMs(len(ranks), slowest[i], sumsMs[i], dst[i])
 	}
-	b.plannedWaitMs = sums
+	b.plannedWaitMs = sumsMs
 	return nil
 }
 

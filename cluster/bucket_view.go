@@ -9,11 +9,11 @@ import (
 )
 
 // resetFor resets the bucket's views for a new decision.
-func (k *bucket) resetFor(r *routing.Request, nowMs float64) {
-	k.view.resetFor(r, nowMs)
-	k.currentView.hasCounts = false
-	if k.delayedView != nil {
-		k.delayedView.resetFor(nowMs)
+func (b *bucket) resetFor(r *routing.Request, nowMs float64) {
+	b.view.resetFor(r, nowMs)
+	b.currentView.hasCounts = false
+	if b.delayedView != nil {
+		b.delayedView.resetFor(nowMs)
 	}
 }
 
@@ -81,9 +81,9 @@ func (v *bucketView) addPool(c *Cluster) {
 }
 
 // drainMs estimates how long a bucket needs for so many prefill tokens, if its ready ranks share them equally.
-func (k *bucket) drainMs(tokens int64) (float64, bool) {
-	n := int64(max(len(k.readyTargets), 1))
-	return k.view.predictPrefillMs((tokens + n - 1) / n)
+func (b *bucket) drainMs(tokens int64) (float64, bool) {
+	n := int64(max(len(b.readyTargets), 1))
+	return b.view.predictPrefillMs((tokens + n - 1) / n)
 }
 
 // delayedView is a bucket as it was delayMs ago, for a global router with view_delay_ms. The counts are saved after
@@ -108,18 +108,18 @@ type bucketSnapshot struct {
 }
 
 func newDelayedView(b *bucket, delayMs float64) *delayedView {
-	p := &delayedView{bucket: b, delayMs: delayMs}
+	view := &delayedView{bucket: b, delayMs: delayMs}
 	for _, in := range b.service.Instances() {
 		in.stopsEachPass = true // the counts change with every pass, and must be saved each time
 	}
 
 	if t := b.tiers; t != nil {
-		p.metaStore = kvcache.NewDirectory(b.view.Len(), 0, t.Visibility)
-		t.shareHashFormat(p.metaStore)
-		t.metaStore.Watch(p.queueChange)
+		view.metaStore = kvcache.NewDirectory(b.view.Len(), 0, t.Visibility)
+		t.shareHashFormat(view.metaStore)
+		t.metaStore.Watch(view.queueChange)
 		t.hasDelayedView = true
 	}
-	return p
+	return view
 }
 
 // queueChange queues a change of the meta store. Lagging instances report late, so the change is inserted by its time.

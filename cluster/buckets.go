@@ -65,11 +65,11 @@ func NewBuckets(ranges []routing.Bucket, pools []*Cluster, setup ServiceSetup) *
 		modes:         setup.Modes,
 		viewDelayMs:   setup.ViewDelayMs,
 	}
-	for i, c := range pools {
-		bucket := &bucket{Bucket: ranges[i], Cluster: c, service: c, pools: []*Cluster{c}}
-		if c.pair != nil {
-			bucket.service = c.pair
-			bucket.pools = append(bucket.pools, c.pair.decode)
+	for i, promptPool := range pools {
+		bucket := &bucket{Bucket: ranges[i], Cluster: promptPool, service: promptPool, pools: []*Cluster{promptPool}}
+		if promptPool.pair != nil {
+			bucket.service = promptPool.pair
+			bucket.pools = append(bucket.pools, promptPool.pair.decode)
 		}
 		for _, pool := range bucket.pools {
 			pool.decisionLog = b.newDecisionLog(pool, &setup)

@@ -225,59 +225,59 @@ func (c *Cluster) isReady(id int) bool {
 
 // submit hands a placed request to its instance. The router's probes, the front end, image preprocessing or a prefetch
 // from the shared store may delay the request. It is then in transit, and already counts as waiting on the instance.
-func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Request, nowMs float64) {
+func (c *Cluster) submit(choice routing.Choice, routingReq *routing.Request, engineReq *engine.Request, nowMs float64) {
 	id := choice.Target / int32(c.dpSize)
-	e.Rank = choice.Target % int32(c.dpSize)
+	engineReq.Rank = choice.Target % int32(c.dpSize)
 	in := c.instances[id]
 	if c.keepsRetryCopies && c.role == metrics.Aggregated { // a pair keeps its own copy until the hand-off ends
-		in.lifecycle.pool.keepForRetry(in, r, e)
+		in.lifecycle.pool.keepForRetry(in, routingReq, engineReq)
 	}
 
 	// The placement's priority overrides the request's. The pool's default applies only if neither has one.
 	priority := choice.Priority
-	if priority == nil && e.NoPriority {
+	if priority == nil && engineReq.NoPriority {
 		priority = c.defaultPriority
 	}
 	if priority != nil {
-		e.Priority = *priority
-		e.NoPriority = false
+		engineReq.Priority = *priority
+		engineReq.NoPriority = false
 	}
 
 	// The router may have reordered requests, and an engine breaks ties by the order in which they reach it.
 	if c.scheduler != nil {
-		e.Arrival = float64(c.numSubmitted)
+		engineReq.Arrival = float64(c.numSubmitted)
 		c.numSubmitted++
 	}
-	if e.Output != nil && c.tiers != nil {
+	if engineReq.Output != nil && c.tiers != nil {
 		c.tiers.knownOutputs = true // later prompts may hit generated blocks
 	}
 
 	frontMs := c.frontMs
 	if c.front != nil {
-		frontMs = c.front.For(e.Tokenized).At(
-			e.Row,
-			in.inbound.burst.addPrompt(e.InputTokens, nowMs),
+		frontMs = c.front.For(engineReq.Tokenized).At(
+			engineReq.Row,
+			in.inbound.burst.addPrompt(engineReq.InputTokens, nowMs),
 		)
 	}
-	delayMs := choice.DelayMs + frontMs + c.preprocessImages(in, e, nowMs+choice.DelayMs)
+	delayMs := choice.DelayMs + frontMs + c.preprocessImages(in, engineReq, nowMs+choice.DelayMs)
 
-	prefetches := c.tiers.beginPrefetch(in, r, e, delayMs, nowMs)
+	prefetches := c.tiers.beginPrefetch(in, routingReq, engineReq, delayMs, nowMs)
 	if prefetches || delayMs > 0 {
 		if !prefetches { // otherwise the end of the prefetch sends it on
-			c.inTransit.push(delayedRequest{dueMs: nowMs + delayMs, instance: id, request: *e})
+			c.inTransit.push(delayedRequest{dueMs: nowMs + delayMs, instance: id, request: *engineReq})
 		}
-		in.recordAssignment(e)
+		in.recordAssignment(engineReq)
 		if c.placesAhead { // no router reads the load; only samples need to know when the request was in transit
 			in.inbound.transitTimes.add(nowMs, nowMs+delayMs, in.timeline.nowMs)
 			return
 		}
-		in.inbound.addInTransit(e, 1)
+		in.inbound.addInTransit(engineReq, 1)
 		c.loadsUntilMs[id] = math.Inf(-1)
 		c.invalidateIndexes(int(id))
 		return
 	}
 
-	in.Submit(e, nowMs)
+	in.Submit(engineReq, nowMs)
 	c.markChanged(int(id))
 }
 
@@ -355,7 +355,7 @@ func (c *Cluster) isSafeToLag(in *Instance) bool {
 	if !in.queriesTiers() {
 		return true
 	}
-	return in.inbound.inbox.len() == 0 && in.blockFeed.needsNoTiers() && !in.timeline.zeroLengthPass()
+	return in.inbound.inbox.len() == 0 && in.blockFeed.needsNoTiers() && !in.timeline.hasZeroLengthPass()
 }
 
 // Relax implements [Service]. Instances must not lag if the placement needs their notices on time.

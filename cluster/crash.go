@@ -87,8 +87,8 @@ func (p *managedPool) loseRequests(in *Instance, willRetry bool) {
 	}
 
 	p.inTransit.removeFunc(func(delayed delayedRequest) bool { return delayed.instance == in.id })
-	for _, c := range lost {
-		in.recordLoss(c.row, willRetry, p.fleet.nowMs)
+	for _, lostCopy := range lost {
+		in.recordLoss(lostCopy.row, willRetry, p.fleet.nowMs)
 	}
 	in.faults.markLost(lost, willRetry)
 }
@@ -111,18 +111,18 @@ func (p *managedPool) deregister(in *Instance) {
 	in.timeline.nowMs = f.nowMs
 	in.inbound.forgetLost()
 
-	for _, c := range lost {
-		switch row := p.ledger.Row(c.row); {
+	for _, lostCopy := range lost {
+		switch row := p.ledger.Row(lostCopy.row); {
 		case row.OutputTokens > 0 && row.OutputTokens >= row.RequestedTokens: // all tokens were delivered
-			in.endRequest(c.row, metrics.Completed, "", f.nowMs)
-		case !c.willRetry: // the fault's on_crash is "fail"
-			in.endRequest(c.row, metrics.Failed, metrics.InstanceLost, f.nowMs)
+			in.endRequest(lostCopy.row, metrics.Completed, "", f.nowMs)
+		case !lostCopy.willRetry: // the fault's on_crash is "fail"
+			in.endRequest(lostCopy.row, metrics.Failed, metrics.InstanceLost, f.nowMs)
 		default:
-			in.queueNotice(routing.Ends, engine.Finished, c.row) // the placement must take the request off this instance
+			in.queueNotice(routing.Ends, engine.Finished, lostCopy.row) // the placement must take the request off this instance
 			f.recordError(p.deliverNotices(int(in.id), f.nowMs))
-			f.recordError(p.retry(c.routedRequest, row))
+			f.recordError(p.retry(lostCopy.routedRequest, row))
 		}
-		p.freeCopies.put(c.routedRequest)
+		p.freeCopies.put(lostCopy.routedRequest)
 	}
 	p.advanceInstance(in)
 }
@@ -152,12 +152,12 @@ func (p *managedPool) retry(lost *routedRequest, row *metrics.Row) error {
 
 // moveOutputToPrompt moves the first n output tokens of a request into its prompt. The client already has those tokens,
 // so a retry prefills them and generates only the rest.
-func (c *routedRequest) moveOutputToPrompt(n int32) {
+func (r *routedRequest) moveOutputToPrompt(n int32) {
 	if n == 0 {
 		return
 	}
 
-	request := &c.request
+	request := &r.request
 	if request.Prompt != nil && request.Prompt.Len() >= int(request.InputTokens) { // the prompt's content is known
 		generated := token.Stream(token.Identity(request.ID), int(n)) // no later prompt contains these tokens
 		if request.Output.Len() >= int(n) {
@@ -180,8 +180,8 @@ func (c *routedRequest) moveOutputToPrompt(n int32) {
 		request.Accepted = slices.Concat([]int32{request.Accepted[0] - n}, request.Accepted[1:])
 	}
 
-	c.routingRequest.Prompt = request.Prompt
-	c.routingRequest.InputTokens = request.InputTokens
+	r.routingRequest.Prompt = request.Prompt
+	r.routingRequest.InputTokens = request.InputTokens
 }
 
 // lacksInstance reports whether requests wait for an instance to be ready, or on a dead one.

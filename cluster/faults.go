@@ -120,8 +120,8 @@ func (p *managedPool) injectFault(fault *fleet.Fault) {
 }
 
 // setFaultTimer calls do in ms from now, unless the instance's fault has ended or been replaced by then.
-func (p *managedPool) setFaultTimer(in *Instance, fault *fleet.Fault, ms float64, do func()) {
-	p.setTimer(p.fleet.nowMs+ms, faultEnds, func() {
+func (p *managedPool) setFaultTimer(in *Instance, fault *fleet.Fault, delayMs float64, do func()) {
+	p.setTimer(p.fleet.nowMs+delayMs, faultEnds, func() {
 		if in.faults.active == fault {
 			do()
 		}

@@ -60,7 +60,7 @@ type managedPool struct {
 	fleet           *Fleet
 	index           int32 // in Fleet.pools
 	bucket          *bucket
-	freeCopies      freeRequests   // unused copies of requests, for retries
+	freeCopies      copyFreeList   // unused copies of requests, for retries
 	demandGauge     fleet.Gauge    // measures the pool's demand for scaling policies
 	mayCrash        map[int32]bool // ids with a scheduled fault that loses requests
 	countByState    [fleet.Gone + 1]int

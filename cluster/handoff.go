@@ -72,14 +72,14 @@ func (in *Instance) reserveBlocks(r *engine.Request, nowMs float64) {
 //
 // Block events normally take their times from their passes, but the events of this change have no pass. So the earlier
 // events are collected first, and all new ones are dated nowMs.
-func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) {
+func (in *Instance) changeRank(rank int32, nowMs float64, change func(engine.Rank)) {
 	in.tiers.collectEvents(in)
 	if len(in.blockFeed.outbox.events) > 0 { // KV events for the router's index
 		in.tiers.eventIndex.deliverEvents(in, nowMs)
 	}
 
 	in.effects.Reset()
-	do(in.ranks[rank])
+	change(in.ranks[rank])
 	in.effects.MarkRank(0, int(rank))
 
 	for i := range in.effects.Blocks {

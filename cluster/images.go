@@ -24,26 +24,26 @@ func (q *imageQueues) enqueue(queue int, workMs, atMs float64) float64 {
 // preprocessImages returns how long the images of a request delay it, if it reaches an instance at atMs. It derives the
 // count or the tokens of the images if one is missing, and records both. Every image takes time, even if its tokens are
 // cached. A pool without an image encoder treats the tokens as text.
-func (c *Cluster) preprocessImages(in *Instance, e *engine.Request, atMs float64) (delayMs float64) {
-	textOnly := e.Images == 0 && e.ImageTokens == 0
+func (c *Cluster) preprocessImages(in *Instance, req *engine.Request, atMs float64) (delayMs float64) {
+	textOnly := req.Images == 0 && req.ImageTokens == 0
 	if textOnly || c.role == metrics.DecodePool {
 		return 0
 	}
 
-	row := c.ledger.Row(e.Row)
+	row := c.ledger.Row(req.Row)
 	if row.Images == nil {
 		row.Images = new(metrics.Images)
 	}
 	if m := c.images; m != nil && !in.faults.isDown {
-		e.Images, e.ImageTokens = m.Complete(e.Images, e.ImageTokens, e.InputTokens)
-		if e.ImageTokens > 0 && !in.tooManyImages(e) {
-			row.Images.HostMs = float64(m.QueueMs * float64(e.ImageTokens))
-			delayMs = in.inbound.imageQueues.enqueue(int(e.Rank)%m.Queues, row.Images.HostMs, atMs)
+		req.Images, req.ImageTokens = m.Complete(req.Images, req.ImageTokens, req.InputTokens)
+		if req.ImageTokens > 0 && !in.tooManyImages(req) {
+			row.Images.HostMs = float64(m.QueueMs * float64(req.ImageTokens))
+			delayMs = in.inbound.imageQueues.enqueue(int(req.Rank)%m.Queues, row.Images.HostMs, atMs)
 		}
 	}
 
-	row.Images.Count = e.Images
-	row.Images.Tokens = e.ImageTokens
+	row.Images.Count = req.Images
+	row.Images.Tokens = req.ImageTokens
 
 	// After a crash, the delay of a request that was admitted before counts as time lost to the fault.
 	if row.Admissions == 0 {

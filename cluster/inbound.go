@@ -38,32 +38,32 @@ func (b *arrivalBurst) addPrompt(promptTokens int32, nowMs float64) int32 {
 }
 
 // addInTransit adds (n = 1) or removes (n = −1) the load of a request in transit.
-func (b *inboundRequests) addInTransit(r *engine.Request, n int) {
-	b.inTransit[r.Rank].Waiting += n
-	b.inTransit[r.Rank].PrefillTokens += n * int(r.InputTokens)
+func (ir *inboundRequests) addInTransit(r *engine.Request, n int) {
+	ir.inTransit[r.Rank].Waiting += n
+	ir.inTransit[r.Rank].PrefillTokens += n * int(r.InputTokens)
 }
 
 // addToLoad adds to an engine's load l the inbound requests for ranks [from, to) that have arrived by nowMs.
-func (b *inboundRequests) addToLoad(l engine.Load, from, to int32, nowMs float64) engine.Load {
-	for b.sentWhileDown.len() > 0 && b.sentWhileDown.nextMs() <= nowMs {
-		b.addInTransit(&b.sentWhileDown.pop().request, 1)
+func (ir *inboundRequests) addToLoad(l engine.Load, from, to int32, nowMs float64) engine.Load {
+	for ir.sentWhileDown.len() > 0 && ir.sentWhileDown.nextMs() <= nowMs {
+		ir.addInTransit(&ir.sentWhileDown.pop().request, 1)
 	}
 
 	for rank := from; rank < to; rank++ {
-		l.Waiting += b.inTransit[rank].Waiting
-		l.PrefillTokens += b.inTransit[rank].PrefillTokens
+		l.Waiting += ir.inTransit[rank].Waiting
+		l.PrefillTokens += ir.inTransit[rank].PrefillTokens
 	}
 
-	waiting, tokens := b.inbox.countArrived(from, to, nowMs)
+	waiting, tokens := ir.inbox.countArrived(from, to, nowMs)
 	l.Waiting += waiting
 	l.PrefillTokens += tokens
 	return l
 }
 
 // forgetLost stops counting the requests of a dead instance, once the router knows of its death.
-func (b *inboundRequests) forgetLost() {
-	b.sentWhileDown = submissionQueue{}
-	clear(b.inTransit)
+func (ir *inboundRequests) forgetLost() {
+	ir.sentWhileDown = submissionQueue{}
+	clear(ir.inTransit)
 }
 
 // submission is a request that the engine has not received yet.

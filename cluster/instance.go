@@ -146,21 +146,21 @@ func (in *Instance) recordAssignment(r *engine.Request) *metrics.Row {
 // Submit queues a request that arrives at atMs. atMs may be in the future but must not decrease. A
 // request that can never be served is rejected here. A decode instance reserves blocks at once, so
 // there atMs must be the current time.
-func (in *Instance) Submit(r *engine.Request, atMs float64) {
+func (in *Instance) Submit(req *engine.Request, atMs float64) {
 	in.catchUp()
-	row := in.recordAssignment(r)
+	row := in.recordAssignment(req)
 	if in.faults.isDown { // the instance has crashed, and the router has not noticed
-		in.inbound.sentWhileDown.push(r, atMs)
-		in.recordLoss(r.Row, true, atMs)
+		in.inbound.sentWhileDown.push(req, atMs)
+		in.recordLoss(req.Row, true, atMs)
 		return
 	}
 
 	if in.role == metrics.DecodePool {
-		in.reserveBlocks(r, atMs)
+		in.reserveBlocks(req, atMs)
 		return
 	}
-	if reason := in.rejectReason(r); reason != "" {
-		in.endRequest(r.Row, metrics.Rejected, reason, atMs)
+	if reason := in.rejectReason(req); reason != "" {
+		in.endRequest(req.Row, metrics.Rejected, reason, atMs)
 		return
 	}
 
@@ -170,7 +170,7 @@ func (in *Instance) Submit(r *engine.Request, atMs float64) {
 		row.Tiers.ReloadWaitMs = max(0, row.Tiers.LoadWaitMs-row.Tiers.PrefetchMs)
 	}
 
-	in.inbound.inbox.push(r, atMs)
+	in.inbound.inbox.push(req, atMs)
 	in.dropPlanForArrival()
 }
 

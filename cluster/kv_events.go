@@ -36,22 +36,22 @@ type kvEvent struct {
 
 // extendsEviction reports whether e evicts the blocks just ahead of those that the earlier event, before, has evicted.
 // Decodes evict a cached prompt block by block from its end, and merging such events saves walks through an index.
-func extendsEviction(e, before *engine.BlockEvent) bool {
-	bothEvict := e.Kind == engine.Evicted && before.Kind == engine.Evicted
-	adjacent := e.Rank == before.Rank && e.To == before.From && e.To > 0
-	return bothEvict && adjacent && sameSlice(e.Words, before.Words)
+func extendsEviction(e, prev *engine.BlockEvent) bool {
+	bothEvict := e.Kind == engine.Evicted && prev.Kind == engine.Evicted
+	adjacent := e.Rank == prev.Rank && e.To == prev.From && e.To > 0
+	return bothEvict && adjacent && sameSlice(e.Words, prev.Words)
 }
 
 // mergeAdjacent merges the earlier event, before, into e if both store or both evict adjacent blocks of one sequence.
 // It reports whether it has merged them.
-func mergeAdjacent(e, before *engine.BlockEvent) bool {
-	bothStore := e.Kind == engine.Stored && before.Kind == engine.Stored
-	follows := e.Rank == before.Rank && e.From == before.To && e.From > 0
+func mergeAdjacent(e, prev *engine.BlockEvent) bool {
+	bothStore := e.Kind == engine.Stored && prev.Kind == engine.Stored
+	follows := e.Rank == prev.Rank && e.From == prev.To && e.From > 0
 	switch {
-	case bothStore && follows && sameSlice(e.Words, before.Words):
-		e.From = before.From
-	case extendsEviction(e, before):
-		e.To = before.To
+	case bothStore && follows && sameSlice(e.Words, prev.Words):
+		e.From = prev.From
+	case extendsEviction(e, prev):
+		e.To = prev.To
 	default:
 		return false
 	}

@@ -29,16 +29,16 @@ type loadKey struct {
 // notReady is the key of a target that takes no requests.
 var notReady = loadKey{count: math.MaxInt, target: -1}
 
-func (s *loadKey) before(other *loadKey) bool {
-	if s.count != other.count {
-		return s.count < other.count
+func (k *loadKey) before(other *loadKey) bool {
+	if k.count != other.count {
+		return k.count < other.count
 	}
-	return s.load < other.load || (s.load == other.load && s.target < other.target)
+	return k.load < other.load || (k.load == other.load && k.target < other.target)
 }
 
 // Lowest implements [routing.Ordered].
 func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
-	c := v.pool
+	pool := v.pool
 	index := &v.pool.leastLoaded
 	logReadAllLoads := v.request.Decision != nil && len(v.request.Decision.Instances) > 0
 	if v.request.Rank >= 0 || logReadAllLoads { // only one rank is eligible, or all loads have been read anyway
@@ -49,7 +49,7 @@ func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
 	outgrown := 2*v.Len() > len(index.tree)
 	if index.order != order || outgrown {
 		index.reset(order, v.Len())
-		for _, in := range c.liveInstances {
+		for _, in := range pool.liveInstances {
 			index.changedIDs.add(int(in.id))
 		}
 	}
@@ -85,19 +85,19 @@ func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
 }
 
 // reset empties the tournament and makes room for so many targets.
-func (k *leastLoaded) reset(order routing.Order, targets int) {
-	k.order = order
-	k.tree = make([]loadKey, 2<<bits.Len(uint(max(targets, 1)-1))) // twice the next power of two
-	for n := range k.tree {
-		k.tree[n] = notReady
+func (l *leastLoaded) reset(order routing.Order, numTargets int) {
+	l.order = order
+	l.tree = make([]loadKey, 2<<bits.Len(uint(max(numTargets, 1)-1))) // twice the next power of two
+	for n := range l.tree {
+		l.tree[n] = notReady
 	}
 }
 
 // set gives a target its key, and updates the winners above it until one stays the same. Node n^1 is the sibling of n.
-func (k *leastLoaded) set(target int, key loadKey) {
-	for n := len(k.tree)/2 + target; n > 0 && k.tree[n] != key; n /= 2 {
-		k.tree[n] = key
-		if other := &k.tree[n^1]; other.before(&key) {
+func (l *leastLoaded) set(target int, key loadKey) {
+	for n := len(l.tree)/2 + target; n > 0 && l.tree[n] != key; n /= 2 {
+		l.tree[n] = key
+		if other := &l.tree[n^1]; other.before(&key) {
 			key = *other
 		}
 	}

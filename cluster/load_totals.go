@@ -21,10 +21,10 @@ type loadTotals struct {
 
 // loadTotals brings the totals up to date.
 func (v *poolView) loadTotals() *loadTotals {
-	c := v.pool
+	pool := v.pool
 	totals := &v.pool.loadTotals
 	for len(totals.loadByTarget) < v.Len() { // make room for new targets
-		totals.changedIDs.add(len(totals.loadByTarget) / c.dpSize)
+		totals.changedIDs.add(len(totals.loadByTarget) / pool.dpSize)
 		totals.loadByTarget = append(totals.loadByTarget, engine.Load{})
 		totals.waitingByTarget = append(totals.waitingByTarget, 0)
 		totals.weights = append(totals.weights, 0)
@@ -32,15 +32,15 @@ func (v *poolView) loadTotals() *loadTotals {
 
 	// Read each stale instance again. The callback returns when the new reading expires.
 	totals.refreshStale(v.nowMs, func(i int) float64 {
-		ready := c.isReady(i)
-		for target := i * c.dpSize; target < (i+1)*c.dpSize; target++ {
+		ready := pool.isReady(i)
+		for target := i * pool.dpSize; target < (i+1)*pool.dpSize; target++ {
 			l := engine.Load{}
 			weight := math.Inf(1)
 			if ready {
 				l = v.Load(target)
 			}
-			if ready && c.decisionLog != nil {
-				weight = routing.Load(l, c.decisionLog.loadAlpha)
+			if ready && pool.decisionLog != nil {
+				weight = routing.Load(l, pool.decisionLog.loadAlpha)
 			}
 			totals.replace(target, l, weight)
 		}
@@ -48,30 +48,30 @@ func (v *poolView) loadTotals() *loadTotals {
 		if !ready {
 			return math.Inf(1)
 		}
-		return c.loadsUntilMs[i]
+		return pool.loadsUntilMs[i]
 	})
 	return totals
 }
 
 // replace swaps a target's part of the totals for its current load.
-func (s *loadTotals) replace(target int, l engine.Load, weight float64) {
-	old := &s.loadByTarget[target]
-	s.sum.Waiting += l.Waiting - old.Waiting
-	s.sum.Running += l.Running - old.Running
-	s.sum.BlocksUsed += l.BlocksUsed - old.BlocksUsed
-	s.sum.BlocksTotal += l.BlocksTotal - old.BlocksTotal
-	s.sum.PrefillTokens += l.PrefillTokens - old.PrefillTokens
+func (t *loadTotals) replace(target int, l engine.Load, weight float64) {
+	old := &t.loadByTarget[target]
+	t.sum.Waiting += l.Waiting - old.Waiting
+	t.sum.Running += l.Running - old.Running
+	t.sum.BlocksUsed += l.BlocksUsed - old.BlocksUsed
+	t.sum.BlocksTotal += l.BlocksTotal - old.BlocksTotal
+	t.sum.PrefillTokens += l.PrefillTokens - old.PrefillTokens
 	*old = l
-	s.waitingByTarget[target] = int32(l.Waiting)
-	s.weights[target] = weight
+	t.waitingByTarget[target] = int32(l.Waiting)
+	t.weights[target] = weight
 }
 
 // longestQueue returns the largest number of requests that wait on one target.
-func (s *loadTotals) longestQueue() int32 {
-	if s.sum.Waiting == 0 {
+func (t *loadTotals) longestQueue() int32 {
+	if t.sum.Waiting == 0 {
 		return 0
 	}
-	return slices.Max(s.waitingByTarget)
+	return slices.Max(t.waitingByTarget)
 }
 
 // loggedView is the view from which a routing log is filled.

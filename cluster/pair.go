@@ -271,7 +271,7 @@ func (p *Pair) withdraw(h *pendingHandoff) (err error) {
 		p.pollPools() // a zero-length pass may just have ended
 	}
 
-	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
+	p.transfers = slices.DeleteFunc(p.transfers, func(other *pendingHandoff) bool { return other == h })
 	p.recordEvent(h, handoff.Lost)
 	return err
 }

@@ -86,7 +86,7 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 // open, so that it can be retried.
 func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	h.aborted = true
-	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
+	p.transfers = slices.DeleteFunc(p.transfers, func(other *pendingHandoff) bool { return other == h })
 
 	otherPool := p.decode
 	inOtherPool := h.inDecode
@@ -132,8 +132,8 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 }
 
 // retry begins a new hand-off for a lost request. Unlike an arrival, it does not wait for the next round.
-func (p *Pair) retry(c *routedRequest, nowMs float64) error {
-	err := p.Place(&c.routingRequest, &c.request, nowMs)
+func (p *Pair) retry(lost *routedRequest, nowMs float64) error {
+	err := p.Place(&lost.routingRequest, &lost.request, nowMs)
 	last := len(p.arrivals) - 1
 	p.recordEvent(p.arrivals[last], handoff.Arrived)
 	p.arrivals = p.arrivals[:last]

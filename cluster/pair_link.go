@@ -42,9 +42,9 @@ func (l *linkSet) enqueue(instance, rank int32, bytes, atMs float64) (endMs floa
 }
 
 // reschedule changes the time at which the links of an instance become free.
-func (l *linkSet) reschedule(instance int32, free func(wasMs float64) float64) {
+func (l *linkSet) reschedule(instance int32, newFreeMs func(wasMs float64) float64) {
 	for i := int(instance) * l.perInstance; i < min(len(l.states), int(instance+1)*l.perInstance); i++ {
-		l.states[i].freeMs = free(l.states[i].freeMs)
+		l.states[i].freeMs = newFreeMs(l.states[i].freeMs)
 	}
 }
 

@@ -49,12 +49,12 @@ func (p *decodePlan) scheduledAtMs(t *timeline, n int) float64 {
 }
 
 // predictEndTimes gives the passes of the stretch their end times, after those on the timeline.
-func (p *decodePlan) predictEndTimes(pricing *passPredictor, t *timeline) error {
+func (p *decodePlan) predictEndTimes(predictor *passPredictor, t *timeline) error {
 	if p.buffer == nil {
 		p.buffer = make([]float64, maxPlannedPasses)
 	}
 	p.endTimesMs = p.buffer[:p.stretch.Passes]
-	if err := pricing.predictStretch(&p.stretch, p.endTimesMs); err != nil {
+	if err := predictor.predictStretch(&p.stretch, p.endTimesMs); err != nil {
 		p.drop()
 		return err
 	}
@@ -137,23 +137,23 @@ func (in *Instance) commitStretch(untilMs float64) bool {
 		untilMs = arrivalMs
 	}
 
-	p := &in.plan
-	t := &in.timeline
-	if p.empty() && !in.makePlan(p.estimatePasses(untilMs-t.nowMs)) {
+	plan := &in.plan
+	timeline := &in.timeline
+	if plan.empty() && !in.makePlan(plan.estimatePasses(untilMs-timeline.nowMs)) {
 		return false
 	}
 
-	n := p.passesBefore(t, untilMs)
+	n := plan.passesBefore(timeline, untilMs)
 	in.engine.Skip(n) // the engine's state changes as if it had scheduled n passes
-	in.reporter.reportPasses(in, &p.stretch.First,
-		p.stretch.Peers, t.markBusy(), p.endTimesMs[:n])
+	in.reporter.reportPasses(in, &plan.stretch.First,
+		plan.stretch.Peers, timeline.markBusy(), plan.endTimesMs[:n])
 	in.predictor.commit(n)
-	p.moveTo(t, n)
-	in.tiers.collectEventsSince(in, t.numScheduled-n, t.nowMs)
+	plan.moveTo(timeline, n)
+	in.tiers.collectEventsSince(in, timeline.numScheduled-n, timeline.nowMs)
 
-	// The clock moves to when the last of the n passes was scheduled. All but t.maxInFlight passes have ended by then.
-	if numEnded := t.inFlight() - t.maxInFlight; numEnded > 0 {
-		t.nowMs = t.scheduledAtMs(t.numScheduled - 1)
+	// The clock moves to when the last of the n passes was scheduled. All but timeline.maxInFlight passes have ended by then.
+	if numEnded := timeline.inFlight() - timeline.maxInFlight; numEnded > 0 {
+		timeline.nowMs = timeline.scheduledAtMs(timeline.numScheduled - 1)
 		in.completePasses(numEnded)
 	}
 	return true

@@ -16,27 +16,27 @@ type retryCopy struct {
 	willRetry bool // otherwise the request fails; set when the instance dies
 }
 
-// freeRequests is a free list of copies. Every request to an instance that may crash needs one, so they are reused.
-type freeRequests []*routedRequest
+// copyFreeList is a free list of copies. Every request to an instance that may crash needs one, so they are reused.
+type copyFreeList []*routedRequest
 
-func (o *freeRequests) take() *routedRequest {
-	if len(*o) == 0 {
+func (f *copyFreeList) take() *routedRequest {
+	if len(*f) == 0 {
 		slab := new([64]routedRequest)
 		for i := range slab {
-			o.put(&slab[i])
+			f.put(&slab[i])
 		}
 	}
 
-	last := (*o)[len(*o)-1]
-	*o = (*o)[:len(*o)-1]
+	last := (*f)[len(*f)-1]
+	*f = (*f)[:len(*f)-1]
 	return last
 }
 
-func (o *freeRequests) put(unused *routedRequest) { *o = append(*o, unused) }
+func (f *copyFreeList) put(unused *routedRequest) { *f = append(*f, unused) }
 
 // copyOf copies a request into a free entry.
-func (o *freeRequests) copyOf(r *routing.Request, e *engine.Request) retryCopy {
-	entry := o.take()
+func (f *copyFreeList) copyOf(r *routing.Request, e *engine.Request) retryCopy {
+	entry := f.take()
 	entry.routingRequest = *r
 	entry.request = *e
 	return retryCopy{routedRequest: entry, row: e.Row}

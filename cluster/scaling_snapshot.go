@@ -79,27 +79,27 @@ type scalingMeter struct {
 // snapshotInstance returns an instance's state for a policy and begins the next window.
 func (p *managedPool) snapshotInstance(in *Instance, incoming int) fleet.Instance {
 	nowMs := p.fleet.nowMs
-	l := in.Load(nowMs)
-	s := fleet.Instance{
-		ID: in.id, State: in.lifecycle.state, Waiting: l.Waiting, Running: l.Running,
-		KVUsage: float64(l.BlocksUsed) / float64(max(l.BlocksTotal, 1)),
+	load := in.Load(nowMs)
+	snapshot := fleet.Instance{
+		ID: in.id, State: in.lifecycle.state, Waiting: load.Waiting, Running: load.Running,
+		KVUsage: float64(load.BlocksUsed) / float64(max(load.BlocksTotal, 1)),
 		Busy:    in.scalingMeter.busy.read(&in.timeline, nowMs),
 	}
 
 	if in.timeline.inFlight() > 0 {
-		s.Pass = in.scalingMeter.lastPass
-		s.Pass.Routed = nil // its storage is reused
+		snapshot.Pass = in.scalingMeter.lastPass
+		snapshot.Pass.Routed = nil // its storage is reused
 	}
 
 	// The instance's load exceeds the engine's by the requests that have not reached the engine yet.
-	inboundTokens := int64(l.PrefillTokens - in.engine.Load().PrefillTokens)
+	inboundTokens := int64(load.PrefillTokens - in.engine.Load().PrefillTokens)
 	if p.role == metrics.DecodePool {
-		s.Incoming = min(incoming, l.Waiting)
-		s.Reserved = max(l.Waiting-in.handoffQueue.numReserving, s.Incoming)
-		s.ReservedTokens = in.waitingPrompts.reservedTokens + inboundTokens
+		snapshot.Incoming = min(incoming, load.Waiting)
+		snapshot.Reserved = max(load.Waiting-in.handoffQueue.numReserving, snapshot.Incoming)
+		snapshot.ReservedTokens = in.waitingPrompts.reservedTokens + inboundTokens
 	}
-	s.WaitingTokens = in.waitingPrompts.tokens + inboundTokens - s.ReservedTokens
-	return s
+	snapshot.WaitingTokens = in.waitingPrompts.tokens + inboundTokens - snapshot.ReservedTokens
+	return snapshot
 }
 
 // recordEnd keeps a completed or rejected request for the policies of the bucket. othersRun is as in recordDeparture.

@@ -74,7 +74,7 @@ func (in *Instance) runSteadyRounds(untilMs float64) bool {
 }
 
 // runRound completes a pass at timeline.nowMs and schedules the next. It returns false if the latency model fails.
-func (in *Instance) runRound(first bool) bool {
+func (in *Instance) runRound(isFirst bool) bool {
 	work := in.steadyRunner.work
 	in.timeline.numCompleted++
 	continued, hasBlockEvents := in.steadyRunner.Round(work, &in.effects)
@@ -82,7 +82,7 @@ func (in *Instance) runRound(first bool) bool {
 		in.applyEffects(in.timeline.nowMs)
 		in.effects.Reset()
 	}
-	if hasBlockEvents || first { // the first round also collects the block events from between passes
+	if hasBlockEvents || isFirst { // the first round also collects the block events from between passes
 		in.tiers.collectEvents(in)
 	}
 
@@ -107,7 +107,7 @@ const (
 // it returns the earliest time at which the rounds can end. That time is only a lower bound, and need not be an event.
 func (in *Instance) nextVisitMs() float64 {
 	t := &in.timeline
-	midPass := !t.schedulerDue && t.inFlight() > 0 && !t.zeroLengthPass()
+	midPass := !t.schedulerDue && t.inFlight() > 0 && !t.hasZeroLengthPass()
 	expectsWork := in.handoffQueue.needsPolling() || in.inbound.inbox.len() > 0
 	if !midPass || expectsWork {
 		return in.NextMs()

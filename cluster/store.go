@@ -66,10 +66,10 @@ func newSharedStores(s *StoreSetup) *sharedStores {
 
 // assignSlot gives the next instance a slot, and so its store. pool lists the instances by id, with nil for those that
 // have left. pool itself is nil at the start, when no slot can be free.
-func (s *sharedStores) assignSlot(pool []*Instance, ranks int32) {
+func (s *sharedStores) assignSlot(instances []*Instance, ranks int32) {
 	slot := len(s.instanceBySlot) // a new slot, unless one is free
-	if pool != nil {
-		slot = slices.IndexFunc(s.instanceBySlot, func(id int32) bool { return pool[id] == nil })
+	if instances != nil {
+		slot = slices.IndexFunc(s.instanceBySlot, func(id int32) bool { return instances[id] == nil })
 	}
 	if slot < 0 || slot == len(s.instanceBySlot) {
 		slot = len(s.instanceBySlot)
@@ -122,28 +122,28 @@ func (t *cacheTiers) syncSharedStores(nowMs float64, asker *Instance) {
 // applyWrites puts the writes up to untilMs into the stores. It sorts them by time and instance, so that a store's
 // evictions do not depend on the order in which the instances were advanced.
 func (t *cacheTiers) applyWrites(untilMs float64) {
-	s := t.stores
-	slices.SortStableFunc(s.pendingWrites, func(a, b storeWrite) int {
+	stores := t.stores
+	slices.SortStableFunc(stores.pendingWrites, func(a, b storeWrite) int {
 		return cmp.Or(cmp.Compare(a.atMs, b.atMs), cmp.Compare(a.instance, b.instance))
 	})
 
 	numApplied := 0
-	for ; numApplied < len(s.pendingWrites) && s.pendingWrites[numApplied].atMs <= untilMs; numApplied++ {
-		w := &s.pendingWrites[numApplied]
-		store := s.storeByInstance[w.instance]
+	for ; numApplied < len(stores.pendingWrites) && stores.pendingWrites[numApplied].atMs <= untilMs; numApplied++ {
+		w := &stores.pendingWrites[numApplied]
+		store := stores.storeByInstance[w.instance]
 		var added, rewritten int32
 		switch {
 		case w.isResumePoint:
-			added = s.blocks.Resume(store, w.hashes, w.to, t.Wires.ResumeBlocks)
+			added = stores.blocks.Resume(store, w.hashes, w.to, t.Wires.ResumeBlocks)
 		case w.fillsOnly:
-			added = s.blocks.Fill(store, w.hashes, w.to)
+			added = stores.blocks.Fill(store, w.hashes, w.to)
 		default:
-			added, rewritten = s.blocks.Write(store, w.hashes, w.from, w.to)
+			added, rewritten = stores.blocks.Write(store, w.hashes, w.from, w.to)
 		}
-		s.uses[store].Written += float64(float64(added) * t.Wires.BlockBytes)
-		s.uses[store].Rewritten += int64(rewritten)
+		stores.uses[store].Written += float64(float64(added) * t.Wires.BlockBytes)
+		stores.uses[store].Rewritten += int64(rewritten)
 	}
-	s.pendingWrites = slices.Delete(s.pendingWrites, 0, numApplied)
+	stores.pendingWrites = slices.Delete(stores.pendingWrites, 0, numApplied)
 }
 
 // findStored returns the leading blocks among [from, limit) that a target would read from its store. A hit shorter than

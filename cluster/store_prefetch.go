@@ -24,35 +24,35 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 	}
 
 	delete(t.stores.prefetchedByRow, e.Row)
-	v := &t.pool.view
-	if v.request != r { // the request has waited in the router's queue, so the pool's view shows another prompt
-		v = &poolView{pool: t.pool, blockSize: v.blockSize, request: r}
+	view := &t.pool.view
+	if view.request != r { // the request has waited in the router's queue, so the pool's view shows another prompt
+		view = &poolView{pool: t.pool, blockSize: view.blockSize, request: r}
 	}
-	if v.maxHitBlocks() == 0 {
+	if view.maxHitBlocks() == 0 {
 		return false
 	}
 
 	t.syncSharedStores(nowMs, nil)
 	t.blockTracker.markFresh(int(in.id), t.syncInstance(int(in.id), nowMs, nil)) // the instance's own blocks must be up to date too
 	target := in.targetOf(e.Rank)
-	source := t.findPrefetch(target, v.blockHashes(), v.maxHitBlocks())
+	source := t.findPrefetch(target, view.blockHashes(), view.maxHitBlocks())
 	if source.Blocks == 0 || in.rejectReason(e) != "" {
 		t.stores.prefetchedByRow[e.Row] = kvcache.Source{From: source.From} // lets the admission skip a second lookup
 		return false
 	}
 
-	hashes := v.blockHashes()
+	hashes := view.blockHashes()
 	// Keep only the hashes that the load needs. Packed hashes are not one for each block, so they cannot be cut by
 	// index.
 	if !t.packsHashes {
 		hashes = hashes[:source.From+source.Blocks]
 	}
-	l := &fetch.Load{
+	load := &fetch.Load{
 		Row: e.Row, Target: target, Hashes: slices.Clone(hashes), Prefetch: true,
 		Sources: []kvcache.Source{source}, FromBlock: source.From, ToBlock: source.From + source.Blocks,
 	}
 
-	t.beginLoad(l, nowMs)
+	t.beginLoad(load, nowMs)
 	t.stores.prefetchQueuedMs = nowMs
 	t.stores.prefetchingByRow[e.Row] = delayedRequest{dueMs: delayMs, instance: in.id, request: *e}
 	return true
@@ -72,7 +72,7 @@ func (t *cacheTiers) findPrefetch(target int32, hashes []uint64, limit int32) kv
 
 // finishPrefetch puts the blocks of a finished prefetch into the host memory, and sends the request on to its engine.
 func (t *cacheTiers) finishPrefetch(in *Instance, load *fetch.Load, nowMs float64) {
-	s := t.stores
+	stores := t.stores
 	t.collectEvents(in)
 	t.metaStore.Use(load.Target, load.Hashes, 0, load.FromBlock, nowMs) // renew the prefix, so that the new blocks do not evict it
 	moved, _ := load.Got(0)
@@ -88,14 +88,14 @@ func (t *cacheTiers) finishPrefetch(in *Instance, load *fetch.Load, nowMs float6
 		row.Tiers.ReloadWaitMs += waitMs
 	} else {
 		row.Tiers.PrefetchMs += waitMs
-		s.prefetchedByRow[load.Row] = kvcache.Source{Store: true, From: load.ToBlock - moved, Blocks: moved}
+		stores.prefetchedByRow[load.Row] = kvcache.Source{Store: true, From: load.ToBlock - moved, Blocks: moved}
 	}
 	if waitMs > prefetchTimeoutMs(int(load.ToBlock-load.FromBlock)*t.BlockSize) {
-		s.uses[t.storeOf(load.Target)].SlowPrefetches++
+		stores.uses[t.storeOf(load.Target)].SlowPrefetches++
 	}
 
-	delayed := s.prefetchingByRow[load.Row]
-	delete(s.prefetchingByRow, load.Row)
+	delayed := stores.prefetchingByRow[load.Row]
+	delete(stores.prefetchingByRow, load.Row)
 	delayed.dueMs += nowMs // until here, dueMs was the delay that follows the read
 	t.pool.inTransit.push(delayed)
 }

@@ -60,18 +60,18 @@ type cacheTiers struct {
 	eventsOnly                  bool                 // the meta store is unused; blocks are watched only for KV events
 }
 
-func newCacheTiers(c *Cluster, s *Setup) (*cacheTiers, error) {
+func newCacheTiers(c *Cluster, setup *Setup) (*cacheTiers, error) {
 	instances := c.liveInstances
 	ranks := c.dpSize
 	t := &cacheTiers{
-		TierSettings:     *s.Tiers,
-		metaStore:        kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
+		TierSettings:     *setup.Tiers,
+		metaStore:        kvcache.NewDirectory(len(instances)*ranks, setup.Tiers.HostBlocks, setup.Tiers.Visibility),
 		pool:             c,
 		dpSize:           int32(ranks),
-		ledger:           s.Ledger,
-		predictPrefillMs: s.Price,
+		ledger:           setup.Ledger,
+		predictPrefillMs: setup.Price,
 		loadByRow:        map[int32]*fetch.Load{},
-		blockObserver:    s.Blocks,
+		blockObserver:    setup.Blocks,
 	}
 
 	if t.Store != nil {
@@ -81,7 +81,7 @@ func newCacheTiers(c *Cluster, s *Setup) (*cacheTiers, error) {
 		}
 	}
 
-	t.network = t.newNetwork(len(instances)*ranks, s.Transfers)
+	t.network = t.newNetwork(len(instances)*ranks, setup.Transfers)
 	for _, in := range instances {
 		if err := t.attach(in); err != nil {
 			return nil, err
@@ -245,8 +245,8 @@ func (t *cacheTiers) hostUsed(target int32) int32 {
 
 // markResumable notes that a target has the sliding windows and Mamba states after the leading blocks of hashes. In a
 // model with such layers, a hit can end only at such a point.
-func (t *cacheTiers) markResumable(target int32, hashes []uint64, blocks int32, atMs float64) {
-	if t.Wires.ResumeBlocks > 0 && t.canLoad() && blocks > 0 {
-		t.metaStore.Resume(target, hashes, blocks, t.Wires.ResumeBlocks, atMs)
+func (t *cacheTiers) markResumable(target int32, hashes []uint64, numBlocks int32, atMs float64) {
+	if t.Wires.ResumeBlocks > 0 && t.canLoad() && numBlocks > 0 {
+		t.metaStore.Resume(target, hashes, numBlocks, t.Wires.ResumeBlocks, atMs)
 	}
 }

@@ -73,28 +73,28 @@ func (t *cacheTiers) finishLoad(load *fetch.Load, nowMs float64) {
 
 // publishLoaded records that the blocks of a load are in an instance's GPU memory. Blocks from a store or another
 // instance also enter the host memory, and blocks from another instance also enter the store.
-func (t *cacheTiers) publishLoaded(in *Instance, l *fetch.Load, nowMs float64) {
-	t.metaStore.Store(l.Target, l.Hashes, l.FromBlock, l.ToBlock, nowMs)
+func (t *cacheTiers) publishLoaded(in *Instance, load *fetch.Load, nowMs float64) {
+	t.metaStore.Store(load.Target, load.Hashes, load.FromBlock, load.ToBlock, nowMs)
 	t.eventIndex.queueEvent(in, &engine.BlockEvent{
-		Kind: engine.Stored, Words: l.Hashes, From: l.FromBlock, To: l.ToBlock,
-		Pass: in.timeline.numScheduled, Rank: l.Target % t.dpSize,
+		Kind: engine.Stored, Words: load.Hashes, From: load.FromBlock, To: load.ToBlock,
+		Pass: in.timeline.numScheduled, Rank: load.Target % t.dpSize,
 	})
 
-	for _, s := range slices.Backward(l.Sources) {
-		to := min(s.From+s.Blocks, l.ToBlock)
+	for _, s := range slices.Backward(load.Sources) {
+		to := min(s.From+s.Blocks, load.ToBlock)
 		if s.Tier() > tier.Host { // the tiers are ordered Device, Host, Store, Remote
-			t.metaStore.Keep(l.Target, l.Hashes, s.From, to, nowMs)
+			t.metaStore.Keep(load.Target, load.Hashes, s.From, to, nowMs)
 		}
 		if s.Tier() > tier.Store {
-			t.queueStoreWrite(l.Target, storeWrite{
+			t.queueStoreWrite(load.Target, storeWrite{
 				atMs:   nowMs,
-				hashes: l.Hashes,
+				hashes: load.Hashes,
 				from:   s.From,
 				to:     to,
 			})
 		}
 	}
-	t.markResumable(l.Target, l.Hashes, l.ToBlock, nowMs)
+	t.markResumable(load.Target, load.Hashes, load.ToBlock, nowMs)
 }
 
 // recordLoad records a load, for which its request has waited outside the batch, in the request's row.
@@ -131,11 +131,11 @@ func (t *cacheTiers) recordAdmission(rowID int32, row *metrics.Row, blockSize in
 }
 
 // initTierCounts starts the counts of a row with the blocks that were in device memory.
-func initTierCounts(t *metrics.Tiers, hits int32) {
+func initTierCounts(counts *metrics.Tiers, gpuHits int32) {
 	for source := range tier.Count {
-		*t.From(source) = 0
+		*counts.From(source) = 0
 	}
-	t.L0 = hits
+	counts.L0 = gpuHits
 }
 
 // alreadyArrived counts the leading blocks of a source that need no transfer, because they have reached the target's

@@ -167,9 +167,9 @@ func (t *cacheTiers) syncBlocks(in *Instance, nowMs float64, alsoSchedule bool) 
 
 // longestPrefix returns how many leading blocks of a prompt the pool can supply from its caches, and syncs only the
 // instances that this depends on. prefix is scratch space for each target's own prefix.
-func (t *cacheTiers) longestPrefix(prefix []int32, hashes []uint64, limit int32, nowMs float64) int32 {
+func (t *cacheTiers) longestPrefix(prefixByTarget []int32, hashes []uint64, limit int32, nowMs float64) int32 {
 	t.syncPromptBlocks(nowMs, nil)
-	poolPrefix := t.metaStore.Prefix(prefix, hashes, limit, nowMs) // these blocks may be on different instances
+	poolPrefix := t.metaStore.Prefix(prefixByTarget, hashes, limit, nowMs) // these blocks may be on different instances
 	if poolPrefix == 0 {
 		return 0
 	}
@@ -177,24 +177,24 @@ func (t *cacheTiers) longestPrefix(prefix []int32, hashes []uint64, limit int32,
 	// Without fetches between instances, only the target with the longest prefix counts. A further sync can only reveal
 	// evictions and shorten prefixes. So if that target keeps its length, the other instances need no sync.
 	if !t.Remote {
-		longest := slices.Max(prefix)
-		holder := slices.Index(prefix, longest)
+		longest := slices.Max(prefixByTarget)
+		holder := slices.Index(prefixByTarget, longest)
 		i := holder / int(t.dpSize)
 		if t.blockTracker.isFresh(i, nowMs) {
 			return longest
 		}
 
 		t.blockTracker.markFresh(i, t.syncInstance(i, nowMs, nil))
-		t.metaStore.Prefix(prefix, hashes, limit, nowMs)
-		if prefix[holder] == longest {
+		t.metaStore.Prefix(prefixByTarget, hashes, limit, nowMs)
+		if prefixByTarget[holder] == longest {
 			return longest
 		}
 	}
 
 	t.syncAllBlocks(nowMs, nil)
-	poolPrefix = t.metaStore.Prefix(prefix, hashes, limit, nowMs)
+	poolPrefix = t.metaStore.Prefix(prefixByTarget, hashes, limit, nowMs)
 	if t.Remote {
 		return poolPrefix
 	}
-	return slices.Max(prefix)
+	return slices.Max(prefixByTarget)
 }

@@ -42,27 +42,27 @@ func (s idSet) firstFrom(i int) int {
 // array: the second half holds the times, and every other node n the earlier of nodes 2n and 2n+1. The root is node 1.
 type timeTree []float64
 
-func (a timeTree) at(i int) float64 {
-	if i >= len(a)/2 {
+func (t timeTree) at(i int) float64 {
+	if i >= len(t)/2 {
 		return math.Inf(1)
 	}
-	return a[len(a)/2+i]
+	return t[len(t)/2+i]
 }
 
-func (a timeTree) earliest() float64 {
-	if len(a) == 0 {
+func (t timeTree) earliest() float64 {
+	if len(t) == 0 {
 		return math.Inf(1)
 	}
-	return a[1]
+	return t[1]
 }
 
 // set gives instance i its time, and updates the nodes above until one stays the same. Node n^1 is the sibling of n.
-func (a *timeTree) set(i int, ms float64) {
-	if i >= len(*a)/2 {
-		a.grow(i)
+func (t *timeTree) set(i int, ms float64) {
+	if i >= len(*t)/2 {
+		t.grow(i)
 	}
 
-	tree := *a
+	tree := *t
 	for n := len(tree)/2 + i; n > 0 && tree[n] != ms; n /= 2 {
 		tree[n] = ms
 		if other := tree[n^1]; other < ms {
@@ -72,32 +72,32 @@ func (a *timeTree) set(i int, ms float64) {
 }
 
 // grow makes room for instance i.
-func (a *timeTree) grow(i int) {
-	old := *a
-	*a = make(timeTree, 2<<bits.Len(uint(i)))
-	for n := range *a {
-		(*a)[n] = math.Inf(1)
+func (t *timeTree) grow(i int) {
+	old := *t
+	*t = make(timeTree, 2<<bits.Len(uint(i)))
+	for n := range *t {
+		(*t)[n] = math.Inf(1)
 	}
 	for k := range len(old) / 2 {
-		a.set(k, old.at(k))
+		t.set(k, old.at(k))
 	}
 }
 
 // collectDue adds the instances whose time is at most ms to a set.
-func (a timeTree) collectDue(ms float64, into *idSet) {
-	if a.earliest() <= ms {
-		a.collectBelow(1, ms, into)
+func (t timeTree) collectDue(ms float64, into *idSet) {
+	if t.earliest() <= ms {
+		t.collectBelow(1, ms, into)
 	}
 }
 
-func (a timeTree) collectBelow(n int, ms float64, into *idSet) {
-	switch leaves := len(a) / 2; {
-	case a[n] > ms:
+func (t timeTree) collectBelow(n int, ms float64, into *idSet) {
+	switch leaves := len(t) / 2; {
+	case t[n] > ms:
 	case n >= leaves:
 		into.add(n - leaves)
 	default:
-		a.collectBelow(2*n, ms, into)
-		a.collectBelow(2*n+1, ms, into)
+		t.collectBelow(2*n, ms, into)
+		t.collectBelow(2*n+1, ms, into)
 	}
 }
 
@@ -109,20 +109,20 @@ type staleTracker struct {
 }
 
 // refreshStale calls read for each stale instance, in the order of their ids. read returns when its reading expires.
-func (w *staleTracker) refreshStale(nowMs float64, read func(i int) (untilMs float64)) {
-	w.untilMs.collectDue(nowMs, &w.changedIDs)
-	for i := w.changedIDs.firstFrom(0); i >= 0; i = w.changedIDs.firstFrom(i + 1) {
-		w.markFresh(i, read(i))
+func (s *staleTracker) refreshStale(nowMs float64, read func(i int) (untilMs float64)) {
+	s.untilMs.collectDue(nowMs, &s.changedIDs)
+	for i := s.changedIDs.firstFrom(0); i >= 0; i = s.changedIDs.firstFrom(i + 1) {
+		s.markFresh(i, read(i))
 	}
 }
 
 // markFresh records a reading of an instance.
-func (w *staleTracker) markFresh(i int, untilMs float64) {
-	w.untilMs.set(i, untilMs)
-	w.changedIDs.remove(i)
+func (s *staleTracker) markFresh(i int, untilMs float64) {
+	s.untilMs.set(i, untilMs)
+	s.changedIDs.remove(i)
 }
 
 // isFresh reports whether the last reading of an instance still holds.
-func (w *staleTracker) isFresh(i int, nowMs float64) bool {
-	return !w.changedIDs.has(i) && nowMs < w.untilMs.at(i)
+func (s *staleTracker) isFresh(i int, nowMs float64) bool {
+	return !s.changedIDs.has(i) && nowMs < s.untilMs.at(i)
 }

@@ -51,9 +51,9 @@ func (t *timeline) oldestEndMs() float64 { return t.passLog.End(t.numCompleted) 
 // scheduledAtMs returns when a pass is scheduled if the timeline stays full.
 func (t *timeline) scheduledAtMs(pass int) float64 { return t.passLog.End(pass - t.maxInFlight) }
 
-// zeroLengthPass reports whether the oldest pass in flight has zero length. Such a pass ends in the instant's next
+// hasZeroLengthPass reports whether the oldest pass in flight has zero length. Such a pass ends in the instant's next
 // round and not at once, and other instances can observe the difference.
-func (t *timeline) zeroLengthPass() bool { return t.inFlight() > 0 && t.oldestEndMs() <= t.nowMs }
+func (t *timeline) hasZeroLengthPass() bool { return t.inFlight() > 0 && t.oldestEndMs() <= t.nowMs }
 
 // betweenPasses reports whether the instance is idle, or has completed a pass at nowMs and not yet
 // scheduled the next.

@@ -19,45 +19,45 @@ type delayedRequest struct {
 	request  engine.Request
 }
 
-func (u *delayedRequest) compare(o *delayedRequest) int {
+func (d *delayedRequest) compare(other *delayedRequest) int {
 	return cmp.Or(
-		cmp.Compare(u.dueMs, o.dueMs),
-		cmp.Compare(u.request.Row, o.request.Row),
+		cmp.Compare(d.dueMs, other.dueMs),
+		cmp.Compare(d.request.Row, other.request.Row),
 	)
 }
 
-func (o *transitQueue) push(delayed delayedRequest) {
-	q := append(*o, delayed)
-	i := len(q) - 1
-	for ; i > 0 && delayed.compare(&q[(i-1)/2]) < 0; i = (i - 1) / 2 {
-		q[i] = q[(i-1)/2]
+func (q *transitQueue) push(delayed delayedRequest) {
+	heap := append(*q, delayed)
+	i := len(heap) - 1
+	for ; i > 0 && delayed.compare(&heap[(i-1)/2]) < 0; i = (i - 1) / 2 {
+		heap[i] = heap[(i-1)/2]
 	}
-	q[i] = delayed
-	*o = q
+	heap[i] = delayed
+	*q = heap
 }
 
 // pop removes the earliest request. The last one takes its place, and sinks to where it belongs.
-func (o *transitQueue) pop() delayedRequest {
-	q := *o
+func (q *transitQueue) pop() delayedRequest {
+	heap := *q
 	i := 0
-	first := q[0]
-	last := len(q) - 1
+	first := heap[0]
+	last := len(heap) - 1
 	for child := 1; child < last; i, child = child, 2*child+1 {
-		if child+1 < last && q[child+1].compare(&q[child]) < 0 {
+		if child+1 < last && heap[child+1].compare(&heap[child]) < 0 {
 			child++
 		}
-		if q[last].compare(&q[child]) < 0 {
+		if heap[last].compare(&heap[child]) < 0 {
 			break
 		}
-		q[i] = q[child]
+		heap[i] = heap[child]
 	}
-	q[i] = q[last]
-	*o = q[:last]
+	heap[i] = heap[last]
+	*q = heap[:last]
 	return first
 }
 
-func (o *transitQueue) remove(row int32) (delayed delayedRequest, ok bool) {
-	o.removeFunc(func(d delayedRequest) bool {
+func (q *transitQueue) remove(row int32) (delayed delayedRequest, ok bool) {
+	q.removeFunc(func(d delayedRequest) bool {
 		if d.request.Row == row {
 			delayed = d
 			ok = true
@@ -68,18 +68,18 @@ func (o *transitQueue) remove(row int32) (delayed delayedRequest, ok bool) {
 }
 
 // removeFunc removes the matching requests.
-func (o *transitQueue) removeFunc(matches func(delayedRequest) bool) {
-	before := len(*o)
-	*o = slices.DeleteFunc(*o, matches)
-	if len(*o) < before { // a sorted list is a heap
-		slices.SortFunc(*o, func(a, b delayedRequest) int { return a.compare(&b) })
+func (q *transitQueue) removeFunc(matches func(delayedRequest) bool) {
+	before := len(*q)
+	*q = slices.DeleteFunc(*q, matches)
+	if len(*q) < before { // a sorted list is a heap
+		slices.SortFunc(*q, func(a, b delayedRequest) int { return a.compare(&b) })
 	}
 }
 
 // nextMs returns the next arrival time, or +Inf.
-func (o transitQueue) nextMs() float64 {
-	if len(o) == 0 {
+func (q transitQueue) nextMs() float64 {
+	if len(q) == 0 {
 		return math.Inf(1)
 	}
-	return o[0].dueMs
+	return q[0].dueMs
 }

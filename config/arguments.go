@@ -17,7 +17,7 @@ import (
 func (s *Sources) AddFiles(paths ...string) error {
 	for _, path := range paths {
 		switch {
-		case !isConfiguration(path), isPipe(path) && slices.ContainsFunc(paths, isStoredConfiguration):
+		case !isConfiguration(path), isPipe(path) && slices.ContainsFunc(paths, isNonPipeConfiguration):
 			s.Trace = append(s.Trace, path)
 		case s.File != "":
 			err := usererr.New("only one configuration can be given, but both %s and %s are read as one", s.File, path)
@@ -41,11 +41,11 @@ func isPipe(path string) bool {
 	return err == nil && !info.IsDir() && !info.Mode().IsRegular()
 }
 
-func isStoredConfiguration(path string) bool { return !isPipe(path) && isConfiguration(path) }
+func isNonPipeConfiguration(path string) bool { return !isPipe(path) && isConfiguration(path) }
 
 var (
-	// traceV2 matches the YAML header of a BLIS trace.
-	traceV2 = regexp.MustCompile(`(?m)^trace_version:`)
+	// blisTraceHeader matches the YAML header of a BLIS trace.
+	blisTraceHeader = regexp.MustCompile(`(?m)^trace_version:`)
 	// firstKey matches the first key of a YAML or JSON mapping, even a malformed one.
 	firstKey = regexp.MustCompile(`^(?:\s|#.*\n|---|\{)*(?:"?(\w+)"?\s*:|\}|$)`)
 )
@@ -71,7 +71,7 @@ func isConfiguration(path string) bool {
 	// A run.json counts even if it cannot be read here.
 	text, err := readFile(path)
 	if err != nil || isYAML {
-		return (isYAML && !traceV2.Match(text)) || filepath.Base(path) == rundir.InfoFile
+		return (isYAML && !blisTraceHeader.Match(text)) || filepath.Base(path) == rundir.InfoFile
 	}
 	return startsLikeConfiguration(text)
 }

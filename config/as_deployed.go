@@ -42,30 +42,30 @@ func (b *Base) AsDeployed() (*Base, error) {
 
 	// Remove all of these arguments, restore the servers' values, and then apply the kept arguments again.
 	next := b.Without(keysToUnset...)
-	c := next.config
+	cfg := next.config
 	var err error
-	c.retractDescriptions()
+	cfg.retractDescriptions()
 	switch {
-	case c.userServers.deployment != nil:
-		err = c.serverSync().readDeployment(&keptArgs, c.userServers.deployment)
-	case c.userServers.sourceKind == keys.Server:
-		err = c.serverSync().newFleetReader(&keptArgs, commandFlag, c.userServers.fleet).applyKeys()
-	case c.userServers.sourceKind == keys.File:
-		for _, l := range c.storedRun.leaves {
+	case cfg.userServers.deployment != nil:
+		err = cfg.serverSync().readDeployment(&keptArgs, cfg.userServers.deployment)
+	case cfg.userServers.sourceKind == keys.Server:
+		err = cfg.serverSync().newFleetReader(&keptArgs, commandFlag, cfg.userServers.fleet).applyKeys()
+	case cfg.userServers.sourceKind == keys.File:
+		for _, l := range cfg.storedRun.leaves {
 			wasUnset := withinAny(toCommonKey(l.Path), keysToUnset...) || withinAny(l.Path, keysToUnset...)
-			if wasUnset || (!c.isSet(l.Path) && c.isFromServer(l.Path)) {
-				c.keyTracker.SetAs(keys.Server, c.storedRun.file, l.Path+"="+string(l.Value))
+			if wasUnset || (!cfg.isSet(l.Path) && cfg.isFromServer(l.Path)) {
+				cfg.keyTracker.SetAs(keys.Server, cfg.storedRun.file, l.Path+"="+string(l.Value))
 			}
 		}
-		c.serverSync().resizeHostCache(tunable.TensorParallel)
+		cfg.serverSync().resizeHostCache(tunable.TensorParallel)
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	c.applyArguments(&keptArgs)
-	c.applyDescriptions()
-	return next, c.keyTracker.Err()
+	cfg.applyArguments(&keptArgs)
+	cfg.applyDescriptions()
+	return next, cfg.keyTracker.Err()
 }
 
 func withinAny(key string, sections ...string) bool {
@@ -95,8 +95,8 @@ func commonKey(role, key string) string {
 // needsOtherFlags reports whether the servers or the router would have to be started differently for a key, which is
 // set in the configuration or in extraValues.
 func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.RawMessage) bool {
-	return slices.ContainsFunc(s.fleet.Pools, func(p servercmd.Pool) bool {
-		key, command := commonKey(p.Role, path), p.Command()
+	return slices.ContainsFunc(s.fleet.Pools, func(serverPool servercmd.Pool) bool {
+		key, command := commonKey(serverPool.Role, path), serverPool.Command()
 		section := optionalSection(key)
 		if section == "" && keys.Within(key, "cluster.cache") { // they describe tiers, if the servers have any
 			section = "cluster.cache"
@@ -104,12 +104,12 @@ func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.
 
 		switch {
 		case keys.Within(key, "cluster.router"):
-			return s.showsRouter(p)
+			return s.showsRouter(serverPool)
 		case !withinAny(key, "engine", "latency", "cluster.cache"), s.leavesOpen(command, key):
 			return false
 		case section != "" &&
 			!slices.ContainsFunc(s.commandRecord.Keys, func(serverKey string) bool {
-				return keys.Within(commonKey(p.Role, serverKey), section)
+				return keys.Within(commonKey(serverPool.Role, serverKey), section)
 			}):
 			return true
 		case keys.Within(key, "engine") && s.config.Engine.Backend != command.Engine():
@@ -119,10 +119,10 @@ func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.
 		// Whether a key needs a flag can depend on other keys. The configuration's values override extraValues.
 		settings := map[string]json.RawMessage{}
 		for path, value := range extraValues {
-			settings[commonKey(p.Role, path)] = value
+			settings[commonKey(serverPool.Role, path)] = value
 		}
 		for _, l := range s.config.keyTracker.Leaves() {
-			settings[commonKey(p.Role, l.Path)] = l.Value
+			settings[commonKey(serverPool.Role, l.Path)] = l.Value
 		}
 		return command.HasFlagFor(key, settings)
 	})

@@ -86,24 +86,24 @@ func (c *Config) assumedTraffic() *frommeans.Traffic {
 		return nil
 	}
 
-	t := c.Trace.assumedTraffic(c.longestContext())
+	traffic := c.Trace.assumedTraffic(c.longestContext())
 	if n := c.Trace.imagesPerRequest(); n > 0 {
-		t.Images = n
-		t.ImageTokens = n * c.imageTokens(&c.pools()[0].Latency)
-		t.Cached = *cmp.Or(c.Trace.Cached, new(float64(t.SystemPrompt)/t.Prompt()))
+		traffic.Images = n
+		traffic.ImageTokens = n * c.imageTokens(&c.pools()[0].Latency)
+		traffic.Cached = *cmp.Or(c.Trace.Cached, new(float64(traffic.SystemPrompt)/traffic.Prompt()))
 	}
 
 	if frommeans.IsJob(&c.Arrival) {
-		t.AsJob()
+		traffic.AsJob()
 	}
-	t.MayRunBriefly = !c.needsUsualDuration()
+	traffic.MayRunBriefly = !c.needsUsualDuration()
 
 	// A spread that the user has not set may be lowered when the calls are sampled.
-	t.OpenSpread = c.Trace.Spread == nil || !c.isSet(spreadKey)
+	traffic.OpenSpread = c.Trace.Spread == nil || !c.isSet(spreadKey)
 	if c.Trace.Spread == nil && frommeans.DefaultsToFixedLengths(&c.Arrival, c.Metrics, c.Limits) {
-		t.Spread = 0
+		traffic.Spread = 0
 	}
-	return t
+	return traffic
 }
 
 // needsUsualDuration reports whether a brief run could end before a limit, a fault or an autoscaler has had its effect.

@@ -52,32 +52,32 @@ func (b *Base) clone() *Base {
 // With returns a copy of b with the assignments applied. It reports what [LoadBase] does.
 func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	next := b.clone()
-	c := next.config
-	for _, a := range set {
+	cfg := next.config
+	for _, assignment := range set {
 		// A snapshot of the origins later shows which keys an assignment from a file has set.
-		before := c.keyTracker
-		if a.File() != "" {
-			before = before.Fork(c)
+		before := cfg.keyTracker
+		if assignment.File() != "" {
+			before = before.Fork(cfg)
 		}
 
-		path := c.keyTracker.Apply(a)
-		c.serverSync().yieldToKey(path, true)
-		if a.File() == "" {
+		path := cfg.keyTracker.Apply(assignment)
+		cfg.serverSync().yieldToKey(path, true)
+		if assignment.File() == "" {
 			continue
 		}
 
 		// Paths in the keys that this assignment has set are relative to its file.
-		c.anchorPaths(func(key string) string {
+		cfg.anchorPaths(func(key string) string {
 			oldOrigin, _ := before.Written(key)
-			if newOrigin, _ := c.keyTracker.Written(key); newOrigin != oldOrigin {
-				return input.Dir(a.File())
+			if newOrigin, _ := cfg.keyTracker.Written(key); newOrigin != oldOrigin {
+				return input.Dir(assignment.File())
 			}
 			return ""
 		})
 	}
 
-	c.applyDescriptions()
-	return next, c.keyTracker.Err()
+	cfg.applyDescriptions()
+	return next, cfg.keyTracker.Err()
 }
 
 // Without returns a copy of b in which the keys are not set.
@@ -138,7 +138,7 @@ func (b *Base) Fixes(key string) bool {
 func (b *Base) Given() (inArguments, inFile []string) {
 	changed := keys.Diff(new(Defaults()), b.config)
 	for _, l := range b.Leaves() {
-		key := listItem.ReplaceAllString(l.Path, "")
+		key := listItemSuffix.ReplaceAllString(l.Path, "")
 		origin, _ := b.config.keyTracker.Written(l.Path)
 		isChanged := slices.ContainsFunc(changed, func(other string) bool {
 			return keys.Within(key, other) || keys.Within(other, key)
@@ -155,8 +155,8 @@ func (b *Base) Given() (inArguments, inFile []string) {
 	return slices.Compact(inArguments), slices.Compact(inFile)
 }
 
-// listItem matches the end of a key from the number of an item on.
-var listItem = regexp.MustCompile(`\.\d+(\..*)?$`)
+// listItemSuffix matches the end of a key from the number of an item on.
+var listItemSuffix = regexp.MustCompile(`\.\d+(\..*)?$`)
 
 // Changes lists the keys that [Base.With] has set since b was made from an earlier one, with their values.
 func (b *Base) Changes(earlier *Base) []keys.Leaf {

@@ -35,59 +35,59 @@ func (u *ungroupedEngine) cacheBytes(current *deploy.Deployment) float64 {
 // convertLegacyBlocks deals with a number of KV blocks that was not derived, for a model with a cache layout.
 // A number from a run without groups keeps its bytes. Any other may be as old, and gets a finding.
 // old is the engine of such a run, or nil.
-func (c *Config) convertLegacyBlocks(d *derivedEngine, old *ungroupedEngine, repeated bool) {
-	e := &c.Engine
+func (c *Config) convertLegacyBlocks(derived *derivedEngine, old *ungroupedEngine, repeated bool) {
+	engineCfg := &c.Engine
 	repeatsUngrouped := old != nil && repeated
-	if e.Layout == nil || (!c.isSet("engine.num_gpu_blocks") && !repeatsUngrouped) {
+	if engineCfg.Layout == nil || (!c.isSet("engine.num_gpu_blocks") && !repeatsUngrouped) {
 		return
 	}
 
-	if repeatsUngrouped && e.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
-		e.Layout = nil
-		d.Engine.Layout = nil
-		d.Memory = cmp.Or(d.Memory.Reserved, d.Memory)
+	if repeatsUngrouped && engineCfg.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
+		engineCfg.Layout = nil
+		derived.Engine.Layout = nil
+		derived.Memory = cmp.Or(derived.Memory.Reserved, derived.Memory)
 		return
 	}
 
-	memory := d.Memory // the start-up check reports a lack of memory
+	memory := derived.Memory // the start-up check reports a lack of memory
 	overridden := slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool {
 		return strings.HasSuffix(key, "num_gpu_blocks")
 	})
-	if e.Layout.States > 0 && e.NumGPUBlocks <= memory.Blocks { // SGLang's pages never included the states
+	if engineCfg.Layout.States > 0 && engineCfg.NumGPUBlocks <= memory.Blocks { // SGLang's pages never included the states
 		return
 	}
 
-	if bytes := old.cacheBytes(&d.Deployment); bytes > 0 && !overridden {
+	if bytes := old.cacheBytes(&derived.Deployment); bytes > 0 && !overridden {
 		blocks := max(2, int((bytes-memory.States)/memory.BlockBytes))
-		if e.NumGPUBlocks == old.engine.NumGPUBlocks || e.NumGPUBlocks == blocks { // Resolve may run again
-			e.NumGPUBlocks = blocks
-			d.Engine.NumGPUBlocks = blocks
-			d.notes.Findings.Add("converted_blocks",
+		if engineCfg.NumGPUBlocks == old.engine.NumGPUBlocks || engineCfg.NumGPUBlocks == blocks { // Resolve may run again
+			engineCfg.NumGPUBlocks = blocks
+			derived.Engine.NumGPUBlocks = blocks
+			derived.notes.Findings.Add("converted_blocks",
 				"The %d KV blocks of the older run.json were %.1f GB, which are now %d blocks that sliding-window and Mamba layers share with full attention: results differ from that run's.",
 				old.engine.NumGPUBlocks, bytes/1e9, blocks)
 			return
 		}
 	}
 
-	if !e.Layout.Grouped() || e.NumGPUBlocks >= memory.Blocks-memory.Blocks/10 { // about as many as a real server has
+	if !engineCfg.Layout.Grouped() || engineCfg.NumGPUBlocks >= memory.Blocks-memory.Blocks/10 { // about as many as a real server has
 		return
 	}
 
 	// Work out what the number of blocks would have meant to an earlier version, which by default halved max_num_seqs
 	// until the states fitted.
 	legacyMemory := memory.Reserved
-	for fewer := *e; legacyMemory.States > legacyMemory.Cache &&
+	for fewer := *engineCfg; legacyMemory.States > legacyMemory.Cache &&
 		fewer.MaxNumSeqs > 1 &&
 		!c.isSet("engine.max_num_seqs"); {
 		fewer.MaxNumSeqs /= 2
-		withFewer, _ := d.MemoryUnder(fewer)
+		withFewer, _ := derived.MemoryUnder(fewer)
 		legacyMemory = withFewer.Reserved
 	}
 
-	bytes := legacyMemory.Bytes(e.NumGPUBlocks)
-	if equivalentBlocks := int(bytes / memory.BlockBytes); equivalentBlocks > e.NumGPUBlocks {
-		d.notes.Findings.Add("hybrid_blocks",
+	bytes := legacyMemory.Bytes(engineCfg.NumGPUBlocks)
+	if equivalentBlocks := int(bytes / memory.BlockBytes); equivalentBlocks > engineCfg.NumGPUBlocks {
+		derived.notes.Findings.Add("hybrid_blocks",
 			"The %d KV blocks are %.1f GB and hold this model's sliding-window or Mamba layers too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
-			e.NumGPUBlocks, memory.Bytes(e.NumGPUBlocks)/1e9, bytes/1e9, min(equivalentBlocks, memory.Blocks))
+			engineCfg.NumGPUBlocks, memory.Bytes(engineCfg.NumGPUBlocks)/1e9, bytes/1e9, min(equivalentBlocks, memory.Blocks))
 	}
 }

@@ -37,8 +37,8 @@ type Cluster struct {
 // Scaling holds the keys of `cluster.scaling:`.
 type Scaling fleet.Scaling
 
-// soleBucket names the implicit bucket when none is configured.
-const soleBucket = "default"
+// defaultBucketName names the implicit bucket when none is configured.
+const defaultBucketName = "default"
 
 func clusterDefaults() Cluster {
 	return Cluster{
@@ -169,7 +169,7 @@ func (p *pool) checkTiers(enginesResolved bool) error {
 // bucketRanges returns the buckets in id order. By default one bucket covers all lengths.
 func (c *Config) bucketRanges() []routing.Bucket {
 	if c.Cluster.Buckets == nil {
-		return []routing.Bucket{{Name: soleBucket, Max: routing.Unlimited}}
+		return []routing.Bucket{{Name: defaultBucketName, Max: routing.Unlimited}}
 	}
 	_, ranges := cluster.ByLength(c.Cluster.Buckets)
 	return ranges

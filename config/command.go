@@ -283,9 +283,9 @@ func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 	s.resizeHostCache(assignedKey)
 }
 
-// blameUnreadFlags adds to a lack of memory all flags of the server command that the run does not model, since
+// blameUnmodelledFlags adds to a lack of memory all flags of the server command that the run does not model, since
 // any of them may save memory on the real server.
-func (s serverKeySync) blameUnreadFlags(err error) error {
+func (s serverKeySync) blameUnmodelledFlags(err error) error {
 	if !lacksMemory(err) || s.commandRecord == nil {
 		return err
 	}
@@ -294,15 +294,15 @@ func (s serverKeySync) blameUnreadFlags(err error) error {
 		return err
 	}
 
-	unreadFlags := strings.Join(names, ", ")
+	flagList := strings.Join(names, ", ")
 	var p setting.Problems
 	for _, e := range setting.All(err) {
 		if shortage, ok := errors.AsType[*capacity.Shortage](e); ok {
 			e.Wording = e.Message().
 				Remedy("Check whether the real server needs less, because these flags are not modelled: %s.",
-					unreadFlags)
+					flagList)
 			// A search reports only the cause.
-			shortage.Text += "; the real server may need less, because these flags are not modelled: " + unreadFlags
+			shortage.Text += "; the real server may need less, because these flags are not modelled: " + flagList
 		}
 		p.Add(e)
 	}

@@ -48,8 +48,8 @@ func describesServers(key string) bool {
 // StoreIn gives a correction the description of the servers, without secrets. That is one server, or a prefill and
 // a decode pool; of several buckets, it is the first.
 func (b *Base) StoreIn(card *fit.Card) (err error) {
-	c := b.clone().config
-	servers := c.serverSync()
+	cfg := b.clone().config
+	servers := cfg.serverSync()
 	stored := storedDescription{Keys: map[string]json.RawMessage{}}
 	servers.commandRecord = new(*cmp.Or(servers.commandRecord, &rundir.ServerCommand{}))
 	servers.commandRecord.Notes = nil // the card has them as findings
@@ -61,18 +61,18 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 	// server.
 	hasRouter := servers.fleet != nil &&
 		(servers.fleet.Router != nil || servers.fleet.Pools[0].Command().BalancesRanks())
-	pools := c.pools()
+	pools := cfg.pools()
 	for _, l := range b.Leaves() {
 		key := l.Path
-		if c.Cluster.Buckets != nil {
+		if cfg.Cluster.Buckets != nil {
 			for _, layer := range slices.Backward(pools[0].layers) {
 				key = strings.TrimPrefix(key, layer.key+".")
 			}
 		}
 
-		origin, _ := c.keyTracker.Written(l.Path)
+		origin, _ := cfg.keyTracker.Written(l.Path)
 		isOfRouter := keys.Within(toCommonKey(key), "cluster.router")
-		isOfFleet := key == numInstancesKey || (isOfRouter && !(hasRouter && c.isFromServer(key)))
+		isOfFleet := key == numInstancesKey || (isOfRouter && !(hasRouter && cfg.isFromServer(key)))
 		if describesServers(key) && !isOfFleet && origin.Kind != keys.Searched {
 			stored.Keys[key] = l.Value
 		}
@@ -84,7 +84,7 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 	set(tunable.GPU, card.Settings.GPU)
 	set(tunable.Model, card.Settings.ModelName)
 
-	if c.Cluster.Decode != nil {
+	if cfg.Cluster.Decode != nil {
 		for _, p := range pools {
 			set(poolKey(p.role.String(), numInstancesKey), p.numInstances)
 		}
@@ -135,9 +135,9 @@ func (c *Config) correctionPaths() map[string]string {
 }
 
 // readCorrection returns the description in one of the [Config.correctionPaths].
-func (c *Config) readCorrection(path string) *reportedSettings {
+func (c *Config) readCorrection(path string) *serverDescription {
 	var stored storedDescription
-	description := &reportedSettings{sourceName: filepath.Base(path)}
+	description := &serverDescription{sourceName: filepath.Base(path)}
 	err := jsonfield.UnmarshalText(
 		c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description,
 		&stored,
@@ -154,7 +154,7 @@ func (c *Config) readCorrection(path string) *reportedSettings {
 		damaged := usererr.New("the description of the servers in %s is invalid (%w)", path, err).
 			Remedy("Write the file again with reprise fit.")
 		c.keyTracker.Check(&setting.Error{Field: "latency.path", Cause: damaged})
-		return &reportedSettings{}
+		return &serverDescription{}
 	}
 
 	description.valuesByKey = stored.Keys
@@ -169,18 +169,18 @@ var checkpointSpecificKeys = []string{
 // applicableSettings returns the part of a correction's description that holds beside the other inputs. The description
 // applies wherever the correction's factor does, and another model gets only its GPU. A command replaces the
 // description's flags, including those that the command omits.
-func (c *Config) applicableSettings(description *reportedSettings, section string, hasCommand bool) *reportedSettings {
+func (c *Config) applicableSettings(description *serverDescription, section string, hasCommand bool) *serverDescription {
 	measuredModel := gjson.ParseBytes(description.valuesByKey[tunable.Model]).Str
 	configuredModel := cmp.Or(c.explicitValue(section+tunable.Model), c.Latency.ModelName, measuredModel)
 	sameShape, sameCheckpoint := c.compareModels(measuredModel, configuredModel)
-	report := cmp.Or(c.descriptions.report, &reportedSettings{})
+	report := cmp.Or(c.descriptions.report, &serverDescription{})
 	isReplaced := func(key string) bool {
 		return withinAny(key, report.reportedKeys...) ||
 			(!sameCheckpoint && slices.Contains(checkpointSpecificKeys, key))
 	}
 
-	part := &reportedSettings{sourceName: description.sourceName, valuesByKey: maps.Clone(description.valuesByKey)}
-	maps.DeleteFunc(part.valuesByKey, func(key string, _ json.RawMessage) bool {
+	applicable := &serverDescription{sourceName: description.sourceName, valuesByKey: maps.Clone(description.valuesByKey)}
+	maps.DeleteFunc(applicable.valuesByKey, func(key string, _ json.RawMessage) bool {
 		switch common := toCommonKey(key); {
 		case common == tunable.GPU:
 			return false
@@ -196,12 +196,12 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 		return c.serverSync().needsOtherFlags(key, description.valuesByKey)
 	})
 	if !sameShape {
-		return part
+		return applicable
 	}
 
-	c.adaptAcceptance(part, description)
-	part.servers = description.servers
-	part.servers.fleet = description.servers.fleet.Without(func(_, flag, key string) bool {
+	c.adaptAcceptance(applicable, description)
+	applicable.servers = description.servers
+	applicable.servers.fleet = description.servers.fleet.Without(func(_, flag, key string) bool {
 		isLeftToReport := report.hasAllArgs && key != "" && key != tunable.Model
 		isOfOtherCheckpoint := !sameCheckpoint && flag == "revision"
 		return isReplaced(key) || isLeftToReport || isOfOtherCheckpoint
@@ -211,7 +211,7 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 	utilization, isOld := servercmd.EarlierMemoryUtilization(description.servers.Engine, description.servers.Version)
 	if isOld && hasCommand && !c.isSet(rulesKey) &&
 		!c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
-		part.valuesByKey[utilization.Key] = json.RawMessage(utilization.Value)
+		applicable.valuesByKey[utilization.Key] = json.RawMessage(utilization.Value)
 	}
 
 	model, _ := c.loader.Model(configuredModel) // Resolve reports an unknown one
@@ -221,9 +221,9 @@ func (c *Config) applicableSettings(description *reportedSettings, section strin
 		!c.isSet(rulesKey) &&
 		!c.isExplicit("cluster.cache") &&
 		description.valuesByKey[caching.Key] != nil {
-		part.valuesByKey[caching.Key] = json.RawMessage(caching.Value)
+		applicable.valuesByKey[caching.Key] = json.RawMessage(caching.Value)
 	}
-	return part
+	return applicable
 }
 
 // explicitDrafts returns the method and the number of draft tokens that the inputs above the descriptions set, or
@@ -237,18 +237,18 @@ func (c *Config) explicitDrafts() (method string, tokens int) {
 
 // adaptAcceptance fits the acceptance rates in a part of a description to the explicit draft settings. They do not hold
 // for another method, and further draft tokens get the last rate.
-func (c *Config) adaptAcceptance(part, description *reportedSettings) {
+func (c *Config) adaptAcceptance(applicable, description *serverDescription) {
 	method, tokens := c.explicitDrafts()
-	for key, value := range part.valuesByKey {
+	for key, value := range applicable.valuesByKey {
 		var rates []float64
 		section, isRates := strings.CutSuffix(key, ".acceptance")
 		switch {
 		case !isRates || json.Unmarshal(value, &rates) != nil || len(rates) == 0:
 		case method != "" && method != gjson.ParseBytes(description.valuesByKey[section+".method"]).Str:
-			delete(part.valuesByKey, key)
+			delete(applicable.valuesByKey, key)
 		case tokens > 0 &&
 			int64(tokens) != gjson.ParseBytes(description.valuesByKey[section+".num_speculative_tokens"]).Int():
-			part.valuesByKey[key] = ratesFor(tokens, rates)
+			applicable.valuesByKey[key] = ratesFor(tokens, rates)
 		}
 	}
 }
@@ -293,10 +293,10 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	}
 
 	// Without a model of its own, the configuration stands for the measured deployment.
-	l := &c.Latency
-	namesNoModel := l.ModelName == ""
-	l.GPU = cmp.Or(l.GPU, measured.Latency.GPU)
-	l.ModelName = cmp.Or(l.ModelName, measured.Latency.ModelName)
+	latencyCfg := &c.Latency
+	namesNoModel := latencyCfg.ModelName == ""
+	latencyCfg.GPU = cmp.Or(latencyCfg.GPU, measured.Latency.GPU)
+	latencyCfg.ModelName = cmp.Or(latencyCfg.ModelName, measured.Latency.ModelName)
 	adopt(namesNoModel, "engine", "backend tensor_parallel_size dp_size")
 	adopt(
 		namesNoModel && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel,
@@ -312,7 +312,7 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 		"engine max_position_embeddings language_model_only mm_encoder_tp_mode mm_feature_transport")
 
 	// The remaining keys are adopted only where the correction applies.
-	if correction := c.loader.Correction(*l, deploy.Server(c.Engine)); correction == nil || !correction.Applies {
+	if correction := c.loader.Correction(*latencyCfg, deploy.Server(c.Engine)); correction == nil || !correction.Applies {
 		return adopted
 	}
 	hasBasis := card.Server != nil
@@ -320,8 +320,8 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	adopt(true, "latency", "speedup decode_speedup")
 	adopt(hasBasis && sameEngine && c.Engine.Rules == "", "engine", "rules") // a stored run keeps its own
 	adopt(hasBasis, "latency", "calibration kernels")
-	isMeasured := c.loader.Correction(*l, deploy.Server(c.Engine)).Measured()
-	adopt(hasBasis && isMeasured && noCommand && l.AllToAll == "" && !l.TwoBatches, "latency",
+	isMeasured := c.loader.Correction(*latencyCfg, deploy.Server(c.Engine)).Measured()
+	adopt(hasBasis && isMeasured && noCommand && latencyCfg.AllToAll == "" && !latencyCfg.TwoBatches, "latency",
 		"all2all_backend two_batch_overlap")
 	adopt(terms.PresentIn(card) && sameEngine && noCommand, "latency",
 		"max_cudagraph_capture_size max_prefill_cudagraph_size")

@@ -44,7 +44,7 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 		files = append(files, f)
 	}
 
-	d, err := manifest.Read(files, sources.Workload)
+	deployment, err := manifest.Read(files, sources.Workload)
 	// A single file that is no manifest may be a script that starts the servers.
 	if err != nil &&
 		len(files) == 1 &&
@@ -68,37 +68,37 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 		return err
 	}
 
-	return s.readDeployment(sources, d)
+	return s.readDeployment(sources, deployment)
 }
 
 // readDeployment is [serverKeySync.applyDeployment] for files that have been parsed.
-func (s serverKeySync) readDeployment(sources *Sources, d *manifest.Deployment) error {
-	r := s.newFleetReader(sources, deploymentFlag, &d.Fleet)
-	r.locationOf = d.Where
+func (s serverKeySync) readDeployment(sources *Sources, deployment *manifest.Deployment) error {
+	reader := s.newFleetReader(sources, deploymentFlag, &deployment.Fleet)
+	reader.locationOf = deployment.Where
 
 	// A latency model that the user chose may need neither a GPU nor a model name.
-	if !r.finalConfig.isSet("latency.model") {
-		if err := r.requireWholeGPUs(d); err != nil {
+	if !reader.finalConfig.isSet("latency.model") {
+		if err := reader.requireWholeGPUs(deployment); err != nil {
 			return err
 		}
-		r.requireHardware(d)
+		reader.requireHardware(deployment)
 	}
 
-	for i, site := range d.Sites {
-		r.finalConfig.Latency.GPU = cmp.Or(r.finalConfig.Latency.GPU, site.GPU)
-		r.readSite(i, site)
+	for i, site := range deployment.Sites {
+		reader.finalConfig.Latency.GPU = cmp.Or(reader.finalConfig.Latency.GPU, site.GPU)
+		reader.readSite(i, site)
 	}
 
-	r.noteUnread(&d.Unread)
-	if d.Unread.PickerHasAffinity {
-		r.chooseBaselineProfile()
+	reader.noteUnread(&deployment.Unread)
+	if deployment.Unread.PickerHasAffinity {
+		reader.chooseBaselineProfile()
 	}
-	if d.AssumedRouter != "" {
-		r.addNote(servercmd.RouterKey, "%s", d.AssumedRouter)
+	if deployment.AssumedRouter != "" {
+		reader.addNote(servercmd.RouterKey, "%s", deployment.AssumedRouter)
 	}
 
-	s.deployment = d
-	return r.applyKeys()
+	s.deployment = deployment
+	return reader.applyKeys()
 }
 
 // requireWholeGPUs rejects servers on parts of GPUs, unless a file of the user's describes such a part.

@@ -58,18 +58,18 @@ func engineRole(pools []*pool, engineKey string) metrics.Pool {
 // backend and the hardware. stored is the engine of an earlier run, or nil. If that run is repeated,
 // its values stand, however this version would derive them.
 func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, repeated bool) (err error) {
-	e := &c.Engine
-	if stored != nil && stored.Backend == e.Backend && !c.isSet("engine.rules") {
-		e.Rules = stored.Rules
+	engineCfg := &c.Engine
+	if stored != nil && stored.Backend == engineCfg.Backend && !c.isSet("engine.rules") {
+		engineCfg.Rules = stored.Rules
 	}
 
 	// Zero draft tokens turn speculative decoding off, so that a sweep over their number can include its baseline.
-	if e.Speculative != nil && e.Speculative.NumTokens == 0 && c.isSet("engine.speculative.num_speculative_tokens") {
-		e.Speculative = nil
+	if engineCfg.Speculative != nil && engineCfg.Speculative.NumTokens == 0 && c.isSet("engine.speculative.num_speculative_tokens") {
+		engineCfg.Speculative = nil
 	}
-	if e.Speculative != nil && e.Speculative.Seed == nil {
-		e.Speculative = clone(e.Speculative)
-		e.Speculative.Seed = new(c.Seed)
+	if engineCfg.Speculative != nil && engineCfg.Speculative.Seed == nil {
+		engineCfg.Speculative = clone(engineCfg.Speculative)
+		engineCfg.Speculative.Seed = new(c.Seed)
 	}
 
 	c.chooseLatencyModel()
@@ -79,17 +79,17 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 		return (c.isSet(key) && !isCleared) || slices.Contains(adopted, key)
 	}
 	derived.Deployment, derived.notes, err = c.serverSync().facts(derived.role).
-		Resolve(c.loader, *e, c.Latency, derived.role, isSet)
+		Resolve(c.loader, *engineCfg, c.Latency, derived.role, isSet)
 
 	if stored != nil && repeated {
-		stored.Speculative = e.Speculative
+		stored.Speculative = engineCfg.Speculative
 		if stored.NumGPUBlocks != derived.Engine.NumGPUBlocks {
 			derived.notes.Lines = nil
 		}
 		derived.Deployment, err = derived.Repeat(*stored)
 	}
 
-	*e = derived.Stated()
+	*engineCfg = derived.Stated()
 	return c.addFootprintToErrors(err)
 }
 

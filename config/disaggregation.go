@@ -28,45 +28,45 @@ func (c *Cluster) isDisaggregated() bool {
 const topologyKey = "cluster.topology"
 
 // resolveTopology validates the prefill and decode sections and sets the topology.
-func (c *Config) resolveTopology(p *setting.Problems) {
+func (c *Config) resolveTopology(problems *setting.Problems) {
 	clusterCfg := &c.Cluster
 	if !clusterCfg.isDisaggregated() {
 		if clusterCfg.Topology == topologyDisaggregated {
-			p.Add(invalid.Setting(
+			problems.Add(invalid.Setting(
 				topologyKey,
 				clusterCfg.Topology,
 				needsPair(usererr.Words("%s disaggregated", usererr.This)),
 			))
 		} else {
-			invalid.CheckName(p, topologyKey, "topology", clusterCfg.Topology,
+			invalid.CheckName(problems, topologyKey, "topology", clusterCfg.Topology,
 				topologyAggregated, topologyDisaggregated)
 		}
 		if clusterCfg.Transfer != cluster.TransferDefaults() && clusterCfg.Transfer != (cluster.TransferSettings{}) {
-			p.Add(invalid.Setting("cluster.transfer", "settings", needsPair(usererr.This)))
+			problems.Add(invalid.Setting("cluster.transfer", "settings", needsPair(usererr.This)))
 		}
 		return
 	}
 
-	p.Check(clusterCfg.Topology == topologyDisaggregated || !c.isSet(topologyKey), topologyKey, clusterCfg.Topology,
+	problems.Check(clusterCfg.Topology == topologyDisaggregated || !c.isSet(topologyKey), topologyKey, clusterCfg.Topology,
 		"disaggregated with prefill and decode pools")
 	clusterCfg.Topology = topologyDisaggregated
-	p.Under("cluster.transfer", clusterCfg.Transfer.Validate())
+	problems.Under("cluster.transfer", clusterCfg.Transfer.Validate())
 
-	if firstPoolKey := c.checkPoolSizes(p, "cluster", clusterCfg.Prefill, clusterCfg.Decode); firstPoolKey != "" {
+	if firstPoolKey := c.checkPoolSizes(problems, "cluster", clusterCfg.Prefill, clusterCfg.Decode); firstPoolKey != "" {
 		if clusterCfg.NumInstances != nil {
-			p.Add(countBesidePair("cluster", *clusterCfg.NumInstances, firstPoolKey))
+			problems.Add(countBesidePair("cluster", *clusterCfg.NumInstances, firstPoolKey))
 		}
 		if clusterCfg.Buckets != nil {
 			conflict := usererr.Conflict(usererr.This, firstPoolKey).
 				Remedy("Give each bucket its own prefill and decode instead.")
-			p.Add(invalid.Setting("cluster.buckets", "a list", conflict))
+			problems.Add(invalid.Setting("cluster.buckets", "a list", conflict))
 		}
 	}
 
 	for i, b := range clusterCfg.Buckets {
 		key := fmt.Sprintf("cluster.buckets.%d", i)
-		if firstPoolKey := c.checkPoolSizes(p, key, b.Prefill, b.Decode); firstPoolKey != "" && b.NumInstances != 0 {
-			p.Add(countBesidePair(key, b.NumInstances, firstPoolKey))
+		if firstPoolKey := c.checkPoolSizes(problems, key, b.Prefill, b.Decode); firstPoolKey != "" && b.NumInstances != 0 {
+			problems.Add(countBesidePair(key, b.NumInstances, firstPoolKey))
 		}
 	}
 }
@@ -105,7 +105,7 @@ func countBesidePair(section string, instances int, pool usererr.Key) error {
 // checkPoolSizes validates the prefill and decode pools under key. It returns the key of
 // the first one present, or "".
 func (c *Config) checkPoolSizes(
-	p *setting.Problems, key string, prefill, decode *cluster.PoolSettings,
+	problems *setting.Problems, key string, prefill, decode *cluster.PoolSettings,
 ) (firstPoolKey usererr.Key) {
 	names, pools := [...]string{"prefill", "decode"}, [...]*cluster.PoolSettings{prefill, decode}
 	for i, s := range pools {
@@ -120,7 +120,7 @@ func (c *Config) checkPoolSizes(
 		if s.NumInstances == nil {
 			s.NumInstances = new(1)
 		}
-		cluster.CheckInstances(p, thisKey+".num_instances", *s.NumInstances)
+		cluster.CheckInstances(problems, thisKey+".num_instances", *s.NumInstances)
 
 		if pools[1-i] == nil && c.keyTracker != nil {
 			c.keyTracker.Blame(otherKey, thisKey)
@@ -128,7 +128,7 @@ func (c *Config) checkPoolSizes(
 		if pools[1-i] == nil {
 			needs := usererr.Needs(thisKey, usererr.This).Because("disaggregated serving takes both pools").
 				Remedy("Add the %s pool, as in %s", names[1-i], usererr.Key(otherKey+".num_instances").To(1))
-			p.Add(invalid.Setting(otherKey, "missing", needs))
+			problems.Add(invalid.Setting(otherKey, "missing", needs))
 		}
 	}
 	return firstPoolKey
@@ -136,7 +136,7 @@ func (c *Config) checkPoolSizes(
 
 // checkPair rejects pools that cannot transfer KV to each other.
 func checkPair(prefill, decode *pool) error {
-	var p setting.Problems
+	var problems setting.Problems
 	requireSame := func(key string, valueOf func(*pool) any) bool {
 		// The error names the decode pool only if that pool overrides the key.
 		blamed, other := decode, prefill
@@ -150,7 +150,7 @@ func checkPair(prefill, decode *pool) error {
 				fmt.Sprintf("%v as in the %s pool", valueOf(other), other.role),
 			).
 				Remedy("Give both pools the same value, since the KV cache moves only between equal engines.")
-			p.Add(invalid.Setting(blamed.keyOf(key), valueOf(blamed), differs))
+			problems.Add(invalid.Setting(blamed.keyOf(key), valueOf(blamed), differs))
 		}
 		return valueOf(blamed) == valueOf(other)
 	}
@@ -158,7 +158,7 @@ func checkPair(prefill, decode *pool) error {
 	if requireSame("engine.backend", func(p *pool) any { return p.Engine.Backend }) {
 		requireSame("engine.block_size", func(p *pool) any { return p.Engine.BlockSize })
 	}
-	p.Add(decode.renameErrorKeys(prefill.deployment().CheckHandOff(decode.deployment())))
+	problems.Add(decode.renameErrorKeys(prefill.deployment().CheckHandOff(decode.deployment())))
 	if differentModels(prefill.deployment().Sharded, decode.deployment().Sharded) {
 		requireSame("latency.model_name", func(p *pool) any { return p.Latency.ModelName })
 	}
@@ -166,13 +166,13 @@ func checkPair(prefill, decode *pool) error {
 	// Named hardware either supplies the bytes per token or reports its own error.
 	knowsTokenBytes := predict.Hardware(prefill.Latency) || prefill.Engine.KVCacheBytesPerToken != nil
 	if t := prefill.Cluster.Transfer; t.GBps != nil && t.Validate() == nil && !knowsTokenBytes {
-		p.Add(invalid.Setting(
+		problems.Add(invalid.Setting(
 			"cluster.transfer.gbps",
 			*t.GBps,
 			needsTokenBytes("the time of a transfer depends on it"),
 		))
 	}
-	return p.Err()
+	return problems.Err()
 }
 
 // differentModels reports whether two known models differ in width or depth. Comparing names would

@@ -64,9 +64,9 @@ func (s serverKeySync) applyLog(sources *Sources, path string) error {
 
 // readLogSettings reads a log, which does not name its GPU. That is the one of a correction with about the same cache,
 // and otherwise the user's.
-func (c *Config) readLogSettings(report *serverinfo.Report) (*reportedSettings, error) {
+func (c *Config) readLogSettings(report *serverinfo.Report) (*serverDescription, error) {
 	const tolerance = 0.05 // the cache differs between a cold and a warm start
-	readForGPU := func(gpu string) (*reportedSettings, error) {
+	readForGPU := func(gpu string) (*serverDescription, error) {
 		user := (&Base{c}).clone().config
 		user.Latency.GPU = gpu
 		description, serverConfig, err := user.readReport(report)
@@ -91,7 +91,7 @@ func (c *Config) readLogSettings(report *serverinfo.Report) (*reportedSettings, 
 }
 
 // noteLog names what the run does not take from a log.
-func (r *fleetReader) noteLog(report *serverinfo.Report, description *reportedSettings) {
+func (r *fleetReader) noteLog(report *serverinfo.Report, description *serverDescription) {
 	log := report.Log
 	for _, note := range report.LeftOut() {
 		r.addRoutineNote("", "%s", note)

@@ -47,7 +47,7 @@ type fleetReader struct {
 	sharesAutoscaler bool // otherwise each pool has its own
 }
 
-func (s serverKeySync) newFleetReader(sources *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
+func (s serverKeySync) newFleetReader(sources *Sources, sourceName string, fleet *fleetcmd.Fleet) *fleetReader {
 	s.unsetCommandKeys()
 
 	final := new(keys.Copy(*s.config))
@@ -60,7 +60,7 @@ func (s serverKeySync) newFleetReader(sources *Sources, flag string, fleet *flee
 
 	return &fleetReader{
 		config:         s.config,
-		sourceName:     flag,
+		sourceName:     sourceName,
 		fleet:          fleet,
 		finalConfig:    final,
 		locationOf:     func(script.Word) string { return "" },
@@ -140,7 +140,7 @@ func (r *fleetReader) applyKeys() error {
 	}
 
 	// The configuration file's values are read before the servers' settings replace them.
-	configured := r.configFileSettings()
+	fileSettings := r.configFileSettings()
 	for i, settings := range r.settingsByPool {
 		for _, s := range settings {
 			r.applySetting(i, s)
@@ -158,7 +158,7 @@ func (r *fleetReader) applyKeys() error {
 	r.config.userServers.Version = r.fleet.Pools[0].Command().Version
 	r.config.userServers.commandRecord = &r.record
 	r.config.userServers.fleet = r.fleet
-	r.noteConfigFileSettings(configured)
+	r.noteConfigFileSettings(fileSettings)
 	return nil
 }
 
@@ -171,15 +171,15 @@ func (r *fleetReader) errorAt(word script.Word, err error) error {
 
 // readPool collects the settings of a pool's servers, their number and their router.
 func (r *fleetReader) readPool(poolIndex int) error {
-	p := &r.fleet.Pools[poolIndex]
-	command := p.Command()
+	serverPool := &r.fleet.Pools[poolIndex]
+	command := serverPool.Command()
 	modelName := r.finalConfig.Latency.ModelName
 	if !r.isOverridden("latency.model_name") {
 		commandModel, _ := r.config.modelOf(command)
 		modelName = cmp.Or(commandModel, modelName)
 	}
 	model, _ := r.config.loader.Model(modelName) // Resolve reports an unknown one
-	translation, err := p.Translate(model)
+	translation, err := serverPool.Translate(model)
 	if err != nil {
 		return r.errorAt(command.Start(), err)
 	}
@@ -187,7 +187,7 @@ func (r *fleetReader) readPool(poolIndex int) error {
 	r.inferModel(command, translation)
 	r.inferWeights(command, model, translation)
 	r.readCheckpoint(command, model, translation)
-	r.addGaps(p.Role, command.Gaps()...)
+	r.addGaps(serverPool.Role, command.Gaps()...)
 	r.shareStore(translation, command)
 	r.assumeDisk(translation)
 
@@ -340,26 +340,26 @@ func (r *fleetReader) assumeDisk(translation *servercmd.Translation) {
 
 // readCount sets the number of a pool's instances.
 func (r *fleetReader) readCount(poolIndex, enginesPerServer int) {
-	p := &r.fleet.Pools[poolIndex]
+	serverPool := &r.fleet.Pools[poolIndex]
 	clusterCfg := &r.finalConfig.Cluster
-	configHasPools := p.Role == "" && (clusterCfg.Buckets != nil || clusterCfg.isDisaggregated()) // the configuration has its own counts
+	configHasPools := serverPool.Role == "" && (clusterCfg.Buckets != nil || clusterCfg.isDisaggregated()) // the configuration has its own counts
 
 	switch {
 	case configHasPools && enginesPerServer > 1:
 		r.record.Replicas = enginesPerServer
 	case configHasPools:
-	case p.Uncounted:
-		r.addGaps(p.Role, servercmd.Gap{
-			Key:     poolKey(p.Role, numInstancesKey),
+	case serverPool.Uncounted:
+		r.addGaps(serverPool.Role, servercmd.Gap{
+			Key:     poolKey(serverPool.Role, numInstancesKey),
 			Subject: "the number of servers",
 			Cause:   "it is 0 or not stated",
-			Word:    p.Command().Start(),
+			Word:    serverPool.Command().Start(),
 		})
 		r.addSetting(poolIndex, script.Word{}, servercmd.Setting{Key: numInstancesKey, Value: "1"})
-	case p.Servers > 0 || p.Role != "":
+	case serverPool.Servers > 0 || serverPool.Role != "":
 		r.addSetting(poolIndex, script.Word{}, servercmd.Setting{
 			Key:   numInstancesKey,
-			Value: fmt.Sprint(p.Servers * enginesPerServer),
+			Value: fmt.Sprint(serverPool.Servers * enginesPerServer),
 		})
 	case enginesPerServer > 1:
 		r.record.Replicas = enginesPerServer
@@ -375,15 +375,15 @@ func (r *fleetReader) readCount(poolIndex, enginesPerServer int) {
 
 // readRouter sets the router of a pool, unless an argument or a program replaces it.
 func (r *fleetReader) readRouter(poolIndex, enginesPerServer int) {
-	p, router := &r.fleet.Pools[poolIndex], r.fleet.Router
+	serverPool, router := &r.fleet.Pools[poolIndex], r.fleet.Router
 	byProgram := r.config.policyProgram != nil && r.config.policyProgram.Plays(policy.Router)
 
 	switch {
-	case byProgram, r.replacesRouter(p.Role):
+	case byProgram, r.replacesRouter(serverPool.Role):
 	case router != nil:
-		translation, gap := router.Translate(p.Role)
+		translation, gap := router.Translate(serverPool.Role)
 		if gap != nil {
-			r.addGaps(p.Role, *gap)
+			r.addGaps(serverPool.Role, *gap)
 		}
 		for _, s := range translation.Settings {
 			r.addSetting(poolIndex, router.Start(), s)
@@ -393,21 +393,21 @@ func (r *fleetReader) readRouter(poolIndex, enginesPerServer int) {
 		}
 
 		r.record.Unmodelled = append(r.record.Unmodelled, translation.Unmodelled...)
-		if flag := router.RanksFlag(p.Command().Ranks()); flag != "" {
+		if flag := router.RanksFlag(serverPool.Command().Ranks()); flag != "" {
 			r.addNote("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.",
 				router.Name(), flag)
 		}
 	case r.finalConfig.keyTracker.Mentions(servercmd.RouterKey):
-	case p.Command().BalancesRanks() && r.finalConfig.Engine.Backend == "vllm":
-		for _, s := range p.Command().Balancer(enginesPerServer) {
+	case serverPool.Command().BalancesRanks() && r.finalConfig.Engine.Backend == "vllm":
+		for _, s := range serverPool.Command().Balancer(enginesPerServer) {
 			r.addSetting(poolIndex, script.Word{}, s)
 		}
-		if n := r.finalConfig.Cluster.NumInstances; p.Servers > 1 || (n != nil && *n > enginesPerServer) {
+		if n := r.finalConfig.Cluster.NumInstances; serverPool.Servers > 1 || (n != nil && *n > enginesPerServer) {
 			r.addNote(servercmd.RouterKey,
 				"No router was found, so the run picks a server at random, as a Kubernetes Service does, and vLLM picks its data-parallel rank: %s.",
 				routerAdvice)
 		}
-	case p.Servers > 0:
+	case serverPool.Servers > 0:
 		r.addSetting(poolIndex, script.Word{}, servercmd.Setting{Key: servercmd.RouterKey, Value: "random"})
 		r.addNote(servercmd.RouterKey,
 			"No router was found, so the run assumes \"random\", as a Kubernetes Service balances: %s.",
@@ -469,8 +469,8 @@ func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
 }
 
 // setsCache reports whether the servers of a pool have a cache tier.
-func (r *fleetReader) setsCache(pool int) bool {
-	return slices.ContainsFunc(r.settingsByPool[pool], func(s servercmd.Setting) bool {
+func (r *fleetReader) setsCache(poolIndex int) bool {
+	return slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool {
 		return keys.Within(s.Key, "cluster.cache")
 	})
 }

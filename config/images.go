@@ -24,31 +24,31 @@ func (t *Trace) imagesPerRequest() int {
 
 // checkImages validates the keys that describe images.
 func (t *Trace) checkImages() error {
-	var p setting.Problems
+	var problems setting.Problems
 	_, valid := imagesize.Parse(string(t.ImageSize))
-	p.Check(valid || t.ImageSize == "", "image_size", string(t.ImageSize), imagesize.ValidSizes)
+	problems.Check(valid || t.ImageSize == "", "image_size", string(t.ImageSize), imagesize.ValidSizes)
 	if t.Images == nil {
-		return p.Err()
+		return problems.Err()
 	}
 
-	n := *t.Images
-	p.Check(
-		n >= 0 && n <= imagesize.MaxImages,
+	numImages := *t.Images
+	problems.Check(
+		numImages >= 0 && numImages <= imagesize.MaxImages,
 		"images",
-		n,
+		numImages,
 		"from 0 to "+human.Count(imagesize.MaxImages)+" images in a request",
 	)
 	if len(t.Path) > 0 {
 		conflict := usererr.Conflict(usererr.This, "a trace").
 			Because("the trace's columns num_images and image_tokens give its images").
 			Remedy("Remove %s.", usererr.This)
-		p.Add(invalid.Setting("images", n, conflict))
-	} else if n > 0 && t.isAssumed() && t.ImageSize == "" {
+		problems.Add(invalid.Setting("images", numImages, conflict))
+	} else if numImages > 0 && t.isAssumed() && t.ImageSize == "" {
 		needs := usererr.Needs(usererr.Sibling("images"), usererr.This).
 			Remedy("Add the size of an image in pixels or in tokens, such as %s.", usererr.This.To("1280x720"))
-		p.Add(invalid.Setting("image_size", "not set", needs))
+		problems.Add(invalid.Setting("image_size", "not set", needs))
 	}
-	return p.Err()
+	return problems.Err()
 }
 
 // imageEncoder returns the image encoder of a pool's model, which is zero if it has none.
@@ -74,8 +74,8 @@ func (c *Config) imageTokens(l *latency.Settings) int {
 
 // checkEncoders rejects the images of assumed traffic if a pool could not take them.
 func (c *Config) checkEncoders() error {
-	n := c.Trace.imagesPerRequest()
-	if n == 0 {
+	numImages := c.Trace.imagesPerRequest()
+	if numImages == 0 {
 		return nil
 	}
 
@@ -96,7 +96,7 @@ func (c *Config) checkEncoders() error {
 		default:
 			continue
 		}
-		return c.locateErrors(invalid.Setting("trace.images", n, message))
+		return c.locateErrors(invalid.Setting("trace.images", numImages, message))
 	}
 	return nil
 }

@@ -86,25 +86,25 @@ func namedByFit(path string) (paths []string) {
 
 // userModelDigest returns the digest of a model in the user's own catalogue, whose other rows may change, or in
 // the Hugging Face cache.
-func (c *Config) userModelDigest(f pathSetting) []rundir.Input {
-	m, err := c.loader.Model(*f.path)
+func (c *Config) userModelDigest(modelSetting pathSetting) []rundir.Input {
+	model, err := c.loader.Model(*modelSetting.path)
 	if err != nil {
 		return nil
 	}
 
 	// A model of the built-in catalogue needs no digest.
-	spelling, _ := arch.Match(*f.path)
-	if builtIn, err := arch.Find(spelling); err == nil && builtIn.Name == m.Name && builtIn.Source == m.Source {
+	catalogueName, _ := arch.Match(*modelSetting.path)
+	if builtIn, err := arch.Find(catalogueName); err == nil && builtIn.Name == model.Name && builtIn.Source == model.Source {
 		return nil
 	}
 
-	name := m.Name + " in " + filepath.Base(predict.ModelsFile())
-	if checkpoint.ID(m) != "" {
-		name = m.Source
+	name := model.Name + " in " + filepath.Base(predict.ModelsFile())
+	if checkpoint.ID(model) != "" {
+		name = model.Source
 	}
 
 	sum := sha256.New()
-	header, rows := m.Rows()
+	header, rows := model.Rows()
 	for _, row := range rows {
 		for i, cell := range row {
 			// A later version may have more columns. The size only leads to the KV blocks, which a run stores.
@@ -114,7 +114,7 @@ func (c *Config) userModelDigest(f pathSetting) []rundir.Input {
 		}
 	}
 	return []rundir.Input{{
-		Key:    f.key,
+		Key:    modelSetting.key,
 		Name:   name,
 		Digest: hex.EncodeToString(sum.Sum(nil)[:16]),
 	}}

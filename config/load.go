@@ -68,55 +68,55 @@ func Load(s Sources) (*Config, error) {
 }
 
 // readSources applies the sources to the defaults. Problems with single keys stay in the key tracker.
-func readSources(s Sources) (*Config, error) {
-	c := Defaults()
-	c.loader = new(predict.Loader)
-	c.isServing, c.traceless = s.Served, s.Traceless
-	c.userServers.ownedGPUs = s.GPUs
-	c.flagFindings = s.Findings
-	if err := c.describePolicy(s.Policy); err != nil {
+func readSources(sources Sources) (*Config, error) {
+	cfg := Defaults()
+	cfg.loader = new(predict.Loader)
+	cfg.isServing, cfg.traceless = sources.Served, sources.Traceless
+	cfg.userServers.ownedGPUs = sources.GPUs
+	cfg.flagFindings = sources.Findings
+	if err := cfg.describePolicy(sources.Policy); err != nil {
 		return nil, err
 	}
 
-	c.keyTracker = newKeyTracker(&c)
-	c.keyTracker.Flags = s.Flags
-	if s.File != "" {
-		if err := c.loadFile(&s); err != nil {
+	cfg.keyTracker = newKeyTracker(&cfg)
+	cfg.keyTracker.Flags = sources.Flags
+	if sources.File != "" {
+		if err := cfg.loadFile(&sources); err != nil {
 			return nil, err
 		}
 	}
 
 	// Only the file's paths are relative to the file, so they are resolved before any argument is applied.
-	c.anchorPaths(func(key string) string {
-		origin, _ := c.keyTracker.Origin(key)
+	cfg.anchorPaths(func(key string) string {
+		origin, _ := cfg.keyTracker.Origin(key)
 		return origin.Dir
 	})
-	if c.Cluster.USDPerGPUHour != nil {
-		c.pricedGPU = c.Latency.GPU
+	if cfg.Cluster.USDPerGPUHour != nil {
+		cfg.pricedGPU = cfg.Latency.GPU
 	}
 
-	if len(s.Trace) > 0 {
-		c.keyTracker.Give("--trace", "trace.path", s.Trace)
+	if len(sources.Trace) > 0 {
+		cfg.keyTracker.Give("--trace", "trace.path", sources.Trace)
 	}
-	if s.Out != "" {
-		c.keyTracker.Give("--out", "output.dir", s.Out)
+	if sources.Out != "" {
+		cfg.keyTracker.Give("--out", "output.dir", sources.Out)
 	}
-	if s.OnUnroutable != "" {
-		c.keyTracker.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
+	if sources.OnUnroutable != "" {
+		cfg.keyTracker.Give("--on-unroutable", "cluster.on_unroutable", sources.OnUnroutable)
 	}
 
-	if err := c.serverSync().applySources(&s); err != nil {
-		return nil, c.addFootprintIfOtherEngine(err, &s)
+	if err := cfg.serverSync().applySources(&sources); err != nil {
+		return nil, cfg.addFootprintIfOtherEngine(err, &sources)
 	}
-	c.assignRoles()
-	c.applyArguments(&s)
-	c.applyDescriptions()
-	if s.LikeServer != nil && c.keyTracker.Err() == nil {
-		if err := c.applyRecordedServer(s.LikeServer); err != nil {
+	cfg.assignRoles()
+	cfg.applyArguments(&sources)
+	cfg.applyDescriptions()
+	if sources.LikeServer != nil && cfg.keyTracker.Err() == nil {
+		if err := cfg.applyRecordedServer(sources.LikeServer); err != nil {
 			return nil, fmt.Errorf("--like-server: %w", err)
 		}
 	}
-	return &c, nil
+	return &cfg, nil
 }
 
 // applyArguments applies the shorthand flags and the key=value arguments.

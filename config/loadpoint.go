@@ -37,13 +37,13 @@ type LoadPoint struct {
 // OpenLoadPoint reads a run folder. c describes the servers; nil means that the run is a simulation
 // and its own configuration applies.
 func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
-	r, err := rundir.Open(dir)
+	savedRun, err := rundir.Open(dir)
 	if err != nil {
 		return nil, err
 	}
 
 	if c == nil {
-		if r.Info.Kind == rundir.KindLive {
+		if savedRun.Info.Kind == rundir.KindLive {
 			return nil, usererr.New("a live run does not say how its servers are set").At(dir).
 				Remedy("Add a configuration that describes them.")
 		}
@@ -53,8 +53,8 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 		}
 	}
 
-	p := &LoadPoint{Dir: dir, config: c}
-	arrivals, err := p.readRequests(r)
+	point := &LoadPoint{Dir: dir, config: c}
+	arrivals, err := point.readRequests(savedRun)
 	if err != nil {
 		return nil, err
 	}
@@ -70,11 +70,11 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 	if err != nil {
 		return nil, c.locateErrors(err)
 	}
-	p.calls, err = callsAtArrivals(input, arrivals)
+	point.calls, err = callsAtArrivals(input, arrivals)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	return p, nil
+	return point, nil
 }
 
 // callsAtArrivals returns the calls of a trace that arrived in a run, each as a task at its time there.

@@ -32,15 +32,15 @@ func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 	// The first hint that agrees with the path wins, unless a later hint names a model of another shape.
 	var first *arch.Model
 	for _, hint := range command.Hints() {
-		spelling, _ := arch.Match(hint.Name)
-		m, err := arch.Find(spelling)
+		catalogueName, _ := arch.Match(hint.Name)
+		m, err := arch.Find(catalogueName)
 		switch {
 		case err != nil:
 		case first != nil && !first.SameShape(m):
 			return command.Model(), ""
-		case first == nil && hintAgrees(command, hint, spelling):
+		case first == nil && hintAgrees(command, hint, catalogueName):
 			first = m
-			name = spelling
+			name = catalogueName
 			flag = hint.Flag
 		}
 	}
@@ -49,10 +49,10 @@ func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 
 // hintAgrees reports whether a command's path may hold the model that a hint names. A tokenizer serves a whole
 // family, so the served name must not state another member either.
-func hintAgrees(command *servercmd.Command, hint servercmd.Hint, spelling string) bool {
+func hintAgrees(command *servercmd.Command, hint servercmd.Hint, catalogueName string) bool {
 	served := command.Hints()[0]
-	return arch.MayHold(cmp.Or(command.Model(), command.Value("model")), spelling) &&
-		(hint == served || arch.MayHold(served.Name, spelling))
+	return arch.MayHold(cmp.Or(command.Model(), command.Value("model")), catalogueName) &&
+		(hint == served || arch.MayHold(served.Name, catalogueName))
 }
 
 // inferModel gives a translation the model that another flag than the command's path names, and notes what a mount adds.
@@ -103,10 +103,10 @@ var modelAdvice = advice.On(tunable.Model,
 // unused.
 func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) {
 	for _, p := range pools {
-		if spelling, isFullMatch := checkpoint.MatchedName(p.Latency.ModelName, p.deployment().Checkpoint()); spelling != "" &&
+		if matchedName, isFullMatch := checkpoint.MatchedName(p.Latency.ModelName, p.deployment().Checkpoint()); matchedName != "" &&
 			!isFullMatch {
 			findings.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.",
-				p.Latency.ModelName, spelling, modelAdvice)
+				p.Latency.ModelName, matchedName, modelAdvice)
 		}
 	}
 

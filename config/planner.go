@@ -89,9 +89,9 @@ func (p *pool) checkPlannerBudget() error {
 
 // whyPlannerKeyUnused says why the pool's Planner does not read a key of cluster.scaling.
 func (p *pool) whyPlannerKeyUnused(name string) string {
-	s := &p.Cluster.Scaling.Planner
+	planner := &p.Cluster.Scaling.Planner
 	unlessTarget := func(target string) string {
-		return textIf(s.OptimizationTarget != target,
+		return textIf(planner.OptimizationTarget != target,
 			"the Planner ignores it unless its optimization_target is "+target)
 	}
 	ifAggregated := textIf(p.role == metrics.Aggregated, "the fleet is not disaggregated")
@@ -101,7 +101,7 @@ func (p *pool) whyPlannerKeyUnused(name string) string {
 		return "the Planner has min_endpoint and max_gpu_budget instead"
 	case "min_endpoint":
 		return textIf(
-			ifAggregated == "" && s.PrefillMinEndpoint != nil && s.DecodeMinEndpoint != nil,
+			ifAggregated == "" && planner.PrefillMinEndpoint != nil && planner.DecodeMinEndpoint != nil,
 			"both pools have their own",
 		)
 	case "prefill_min_endpoint", "decode_min_endpoint":
@@ -112,21 +112,21 @@ func (p *pool) whyPlannerKeyUnused(name string) string {
 		return unlessTarget("load")
 	case "ttft_ms": // a deployment sets both limits, also if its files have none
 		return textIf(
-			!p.isFromServer("cluster.scaling."+name) || optional.Or(s.TTFTMs, 0) != manifest.PlannerTTFTMs,
+			!p.isFromServer("cluster.scaling."+name) || optional.Or(planner.TTFTMs, 0) != manifest.PlannerTTFTMs,
 			unlessTarget("sla"),
 		)
 	case "itl_ms":
 		return textIf(
-			!p.isFromServer("cluster.scaling."+name) || optional.Or(s.ITLMs, 0) != manifest.PlannerITLMs,
+			!p.isFromServer("cluster.scaling."+name) || optional.Or(planner.ITLMs, 0) != manifest.PlannerITLMs,
 			unlessTarget("sla"),
 		)
 	case "enable_throughput_scaling", "enable_load_scaling":
 		return unlessTarget("sla")
 	case "throughput_adjustment_interval_seconds", "max_throughput_scaling_replicas", "load_predictor":
-		return cmp.Or(unlessTarget("sla"), textIf(!s.EnableThroughputScaling,
+		return cmp.Or(unlessTarget("sla"), textIf(!planner.EnableThroughputScaling,
 			"the Planner's enable_throughput_scaling is false"))
 	case "load_scaling_down_sensitivity":
-		return cmp.Or(unlessTarget("sla"), textIf(!s.EnableLoadScaling, "the Planner's enable_load_scaling is false"))
+		return cmp.Or(unlessTarget("sla"), textIf(!planner.EnableLoadScaling, "the Planner's enable_load_scaling is false"))
 	}
 	return ""
 }

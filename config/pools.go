@@ -123,9 +123,9 @@ func (c *Config) inheritCommonKeys() {
 	}
 }
 
-func inheritSection[T any](c *Config, key, commonKey string, override, common *T) {
+func inheritSection[T any](c *Config, key, commonPath string, override, common *T) {
 	if override != nil {
-		c.keyTracker.Inherit(key, commonKey, override, common, c.storedRun != nil && c.storedRun.lacksDerivedList)
+		c.keyTracker.Inherit(key, commonPath, override, common, c.storedRun != nil && c.storedRun.lacksDerivedList)
 	}
 }
 

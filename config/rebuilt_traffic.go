@@ -27,12 +27,12 @@ import (
 // rebuildFromMetrics returns the traffic that servers have counted in some files or, without files, in a Prometheus.
 func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (trace.Trace, error) {
 	selection, err := traffic.ParseSelection(t.Match, t.Period)
-	var p setting.Problems
-	p.Add(err)
+	var problems setting.Problems
+	problems.Add(err)
 	if files == nil && len(t.Path) != 1 {
 		notAlone := usererr.New("a Prometheus must be the only trace, but %d were given", len(t.Path)).
 			Remedy("Remove the others, or join them first with reprise trace mix.")
-		p.Add(invalid.Setting("path", human.Plural(len(t.Path), "trace"), notAlone))
+		problems.Add(invalid.Setting("path", human.Plural(len(t.Path), "trace"), notAlone))
 	}
 
 	for _, key := range keys.Diff(Defaults().Trace, *t) {
@@ -42,11 +42,11 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 			conflict := usererr.Conflict(usererr.This, "a server's metrics or log").
 				Remedy("Remove it. Only %s, %s and %s apply to them.",
 					usererr.Sibling("match"), usererr.Sibling("period"), usererr.Sibling("sharing"))
-			p.Add(invalid.Setting(key, "set", conflict))
+			problems.Add(invalid.Setting(key, "set", conflict))
 		}
 	}
-	if p.Err() != nil {
-		return nil, p.Err()
+	if problems.Err() != nil {
+		return nil, problems.Err()
 	}
 
 	var rebuilt *frommetrics.Traffic
@@ -126,7 +126,7 @@ func (c *Config) addsRouter() bool {
 
 // observedFleet returns the plan of today's servers in the observed number, under the traffic as it came. Unless their
 // router is known, they get one that suits the guess of where the cache hits lie.
-func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter bool, _ error) {
+func (c *Config) observedFleet(rebuilt *frommetrics.Traffic) (_ *run.Plan, hasRouter bool, _ error) {
 	unresolved := new(keys.Copy(*c))
 	unresolved.unresolve()
 	unresolved.userServers.ownedGPUs = 0
@@ -143,7 +143,7 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 	hasRouter = deployed.Mentions("cluster.router")
 	if !hasRouter {
 		router := "least_loaded"
-		if t.Prefixes != 1 && t.HitRate() > 0 {
+		if rebuilt.Prefixes != 1 && rebuilt.HitRate() > 0 {
 			router = "cache_aware"
 		}
 		set = append(set, tunable.Router+"="+router)
@@ -161,7 +161,7 @@ func (c *Config) observedFleet(t *frommetrics.Traffic) (_ *run.Plan, hasRouter b
 		return nil, false, errors.New("today's servers are unknown")
 	}
 
-	pool.Instances = max(t.Servers, t.Ranks/pool.Engine.DPSize)
+	pool.Instances = max(rebuilt.Servers, rebuilt.Ranks/pool.Engine.DPSize)
 	pool.Scaling.Policy = fleet.None
 	plan.Seed = Defaults().Seed
 	plan.SLA = nil

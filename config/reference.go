@@ -69,28 +69,28 @@ func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 	var sections []keys.Key
 	var rows []referenceRow
 	var overrides []string
-	for _, k := range slices.DeleteFunc(sectionKeys, hasOneValue) {
-		row, like := rowOf(&k, ""), cmp.Or(p.headings[k.Type], sectionHeading{
-			path: k.Like,
+	for _, key := range slices.DeleteFunc(sectionKeys, hasOneValue) {
+		row, like := rowOf(&key, ""), cmp.Or(p.headings[key.Type], sectionHeading{
+			path: key.Like,
 		})
 		switch {
-		case k.Like != "" && k.Tag.Get("doc") == "":
-			overrides = append(overrides, like.link(k.Name()))
+		case key.Like != "" && key.Tag.Get("doc") == "":
+			overrides = append(overrides, like.link(key.Name()))
 		case like.path != "":
 			row.doc += "; keys as in " + like.link(like.path)
 			rows = append(rows, row)
-		case k.Keys == nil:
+		case key.Keys == nil:
 			rows = append(rows, row)
-		case !isTopLevel && len(k.Keys) <= maxInlineKeys:
-			if k.Optional() { // setting the section has an effect by itself
+		case !isTopLevel && len(key.Keys) <= maxInlineKeys:
+			if key.Optional() { // setting the section has an effect by itself
 				rows = append(rows, row)
 			}
-			for _, inner := range slices.DeleteFunc(k.Keys, hasOneValue) {
-				rows = append(rows, rowOf(&inner, k.Name()+"."))
+			for _, inner := range slices.DeleteFunc(key.Keys, hasOneValue) {
+				rows = append(rows, rowOf(&inner, key.Name()+"."))
 			}
 		default:
-			p.headings[k.Type] = sectionHeading{p.prefix, k.Path}
-			sections = append(sections, k)
+			p.headings[key.Type] = sectionHeading{p.prefix, key.Path}
+			sections = append(sections, key)
 		}
 	}
 

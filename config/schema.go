@@ -56,60 +56,60 @@ func sectionSchema(sectionKeys []keys.Key) *jsonSchema {
 }
 
 // keySchema describes the value of a key.
-func keySchema(k *keys.Key) *jsonSchema {
-	t := k.Type
-	if k.Optional() {
-		t = t.Elem()
+func keySchema(key *keys.Key) *jsonSchema {
+	valueType := key.Type
+	if key.Optional() {
+		valueType = valueType.Elem()
 	}
 
-	s := &jsonSchema{}
+	schema := &jsonSchema{}
 	switch {
-	case k.Type == reflect.TypeFor[setting.Switch]():
+	case key.Type == reflect.TypeFor[setting.Switch]():
 		return &jsonSchema{
 			Enum:        []any{true, false, setting.Auto},
-			Description: k.Doc,
-			Default:     k.Default.Interface(),
+			Description: key.Doc,
+			Default:     key.Default.Interface(),
 		}
-	case k.Type == reflect.TypeFor[setting.Size]():
-		s.Type = []string{"integer", "string"}
-	case k.Like != "":
-		s.Ref = schemaRef(k.Like)
-	case setting.UnitOf(k.Path) != nil:
+	case key.Type == reflect.TypeFor[setting.Size]():
+		schema.Type = []string{"integer", "string"}
+	case key.Like != "":
+		schema.Ref = schemaRef(key.Like)
+	case setting.UnitOf(key.Path) != nil:
 		types := []string{"number", "string"}
-		if k.Optional() {
+		if key.Optional() {
 			types = append(types, "null")
 		}
-		s.Type, s.Pattern = types, setting.UnitOf(k.Path).Pattern.String()
-	case k.Word() != "":
-		s.Type = []string{"array", "number", "string", "null"}
-		s.Items = &jsonSchema{Type: "number"}
-		s.Pattern = "^" + k.Word() + "$"
-	case k.List():
-		s.Type, s.Items = []string{"array", "null"}, sectionSchema(k.Keys)
-	case k.Keys != nil:
-		s = sectionSchema(k.Keys)
-		s.Type = []string{"object", "null"} // an empty section changes nothing
-	case t.Kind() == reflect.Slice: // a lone value is a list of one, null an empty one
-		item := jsonType(t.Elem())
-		s.Type, s.Items = []string{"array", item, "null"}, &jsonSchema{Type: item}
-	case k.Optional():
-		s.Type = []string{jsonType(t), "null"}
+		schema.Type, schema.Pattern = types, setting.UnitOf(key.Path).Pattern.String()
+	case key.Word() != "":
+		schema.Type = []string{"array", "number", "string", "null"}
+		schema.Items = &jsonSchema{Type: "number"}
+		schema.Pattern = "^" + key.Word() + "$"
+	case key.List():
+		schema.Type, schema.Items = []string{"array", "null"}, sectionSchema(key.Keys)
+	case key.Keys != nil:
+		schema = sectionSchema(key.Keys)
+		schema.Type = []string{"object", "null"} // an empty section changes nothing
+	case valueType.Kind() == reflect.Slice: // a lone value is a list of one, null an empty one
+		item := jsonType(valueType.Elem())
+		schema.Type, schema.Items = []string{"array", item, "null"}, &jsonSchema{Type: item}
+	case key.Optional():
+		schema.Type = []string{jsonType(valueType), "null"}
 	default:
-		s.Type = jsonType(t)
+		schema.Type = jsonType(valueType)
 	}
 
-	if t.Kind() == reflect.Uint64 {
-		s.Minimum = new(int)
+	if valueType.Kind() == reflect.Uint64 {
+		schema.Minimum = new(int)
 	}
-	for _, value := range k.Enum {
-		s.Enum = append(s.Enum, value)
+	for _, value := range key.Enum {
+		schema.Enum = append(schema.Enum, value)
 	}
-	if s.Enum != nil && k.Optional() {
-		s.Enum = append(s.Enum, nil)
+	if schema.Enum != nil && key.Optional() {
+		schema.Enum = append(schema.Enum, nil)
 	}
 
-	s.Description, s.Default = k.Doc, defaultOf(k)
-	return s
+	schema.Description, schema.Default = key.Doc, defaultOf(key)
+	return schema
 }
 
 // schemaRef returns the address of a key in the schema.

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// reportedSettings is what a correction or a report says of its servers. It is never modified.
-type reportedSettings struct {
+// serverDescription is what a correction or a report says of its servers. It is never modified.
+type serverDescription struct {
 	sourceName  string
 	valuesByKey map[string]json.RawMessage
 	servers     userServers
@@ -37,10 +37,10 @@ type reportedSettings struct {
 // The later inputs name the descriptions and decide whether they apply. So the descriptions are applied last, and fill
 // in only the keys that are still unset.
 type serverDescriptions struct {
-	report             *reportedSettings
-	correction         *reportedSettings // it stays if latency.path is taken away, as for a new fit
-	drafts             *loggedDrafts     // of a log, also if that is the deployment
-	appliedFingerprint string            // the inputs on which their keys depended
+	report             *serverDescription
+	correction         *serverDescription // it stays if latency.path is taken away, as for a new fit
+	drafts             *loggedDrafts      // of a log, also if that is the deployment
+	appliedFingerprint string             // the inputs on which their keys depended
 }
 
 // applyDescriptions sets the keys of the report and of the corrections, and does so anew once the user names
@@ -122,7 +122,7 @@ func (c *Config) retractDescriptions() {
 
 // fillUnsetKeys sets those keys of a description that are unset and of use. section is "", or that of a pool with a
 // dot.
-func (c *Config) fillUnsetKeys(description *reportedSettings, section string) {
+func (c *Config) fillUnsetKeys(description *serverDescription, section string) {
 	leaves := (&Base{c}).Leaves()
 
 	// A run.json does not say which defaults were chosen, but its engine and layout stand.
@@ -202,13 +202,13 @@ func toCommonKey(key string) string {
 	return commonKey(servercmd.Prefill, commonKey(servercmd.Decode, key))
 }
 
-func (s *reportedSettings) hasPools() bool {
+func (s *serverDescription) hasPools() bool {
 	return s != nil && s.valuesByKey[poolKey(servercmd.Decode, numInstancesKey)] != nil
 }
 
 // forTopology returns the description for a fleet with or without prefill and decode pools. An aggregated fleet gets
 // the settings of the decode servers.
-func (s *reportedSettings) forTopology(allowsPools bool) *reportedSettings {
+func (s *serverDescription) forTopology(allowsPools bool) *serverDescription {
 	if allowsPools || !s.hasPools() {
 		return s
 	}

@@ -40,7 +40,7 @@ type reportReader struct {
 }
 
 func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, error) {
-	r := &reportReader{
+	reader := &reportReader{
 		Report:        report,
 		userConfig:    c,
 		fleet:         &fleetcmd.Fleet{},
@@ -48,68 +48,68 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 	}
 
 	pools := []servercmd.Pool{{}}
-	if r.Prefill != nil {
+	if reader.Prefill != nil {
 		pools = []servercmd.Pool{
-			{Role: servercmd.Prefill, Servers: r.Prefills},
-			{Role: servercmd.Decode, Servers: r.Decodes},
+			{Role: servercmd.Prefill, Servers: reader.Prefills},
+			{Role: servercmd.Decode, Servers: reader.Decodes},
 		}
 	}
 
 	// With a single pool, the slice skips the prefill server.
-	for i, s := range []*trace.Server{r.Prefill, &r.Server}[2-len(pools):] {
+	for i, s := range []*trace.Server{reader.Prefill, &reader.Server}[2-len(pools):] {
 		command, reportedKeys, err := servercmd.FromReport(s)
-		if r.HasCommand() {
+		if reader.HasCommand() {
 			command, reportedKeys, err = servercmd.FromLog(report)
 		}
 		if err != nil {
-			return nil, unreadableArguments(r.Name, err)
+			return nil, unreadableArguments(reader.Name, err)
 		}
 		pools[i].Commands = []*servercmd.Command{command}
-		r.reportedKeys = append(r.reportedKeys, reportedKeys...)
+		reader.reportedKeys = append(reader.reportedKeys, reportedKeys...)
 	}
-	r.fleet.Pools = pools
+	reader.fleet.Pools = pools
 
 	var loggedModel string
-	if r.HasCommand() {
+	if reader.HasCommand() {
 		loggedModel = c.knownModelOf(pools[0].Command())
 	}
 	logsModel := loggedModel != ""
 	if logsModel {
-		r.hardwareByKey[tunable.Model] = loggedModel
+		reader.hardwareByKey[tunable.Model] = loggedModel
 	}
 
 	if c.isSet("latency.model") && c.Latency.Model != "roofline" && !c.hasCorrection() {
-		clear(r.hardwareByKey)
+		clear(reader.hardwareByKey)
 	}
 
 	setIf := func(applies bool, key string, value any) {
 		if applies {
-			r.arguments.Set = append(r.arguments.Set, fmt.Sprintf("%s=%#v", key, value))
+			reader.arguments.Set = append(reader.arguments.Set, fmt.Sprintf("%s=%#v", key, value))
 		}
 	}
-	gpu := cmp.Or(r.hardwareByKey[tunable.GPU], c.Latency.GPU)
-	model := cmp.Or(r.hardwareByKey[tunable.Model], c.Latency.ModelName)
+	gpu := cmp.Or(reader.hardwareByKey[tunable.GPU], c.Latency.GPU)
+	model := cmp.Or(reader.hardwareByKey[tunable.Model], c.Latency.ModelName)
 	knowsHardware := gpu != "" && model != ""
 	if !knowsHardware {
-		clear(r.hardwareByKey)
+		clear(reader.hardwareByKey)
 	}
 
-	backend := cmp.Or(r.Engine, c.Engine.Backend)
+	backend := cmp.Or(reader.Engine, c.Engine.Backend)
 	setIf(knowsHardware, tunable.GPU, gpu)
 	setIf(knowsHardware && !logsModel, tunable.Model, model)
 	setIf(
-		knowsHardware && r.HasCommand() && !logsModel && c.Latency.Weights != "",
+		knowsHardware && reader.HasCommand() && !logsModel && c.Latency.Weights != "",
 		tunable.Weights,
 		c.Latency.Weights,
 	)
-	setIf(r.Engine == "", tunable.Engine, backend)
+	setIf(reader.Engine == "", tunable.Engine, backend)
 	setIf(
-		r.Engine == "" || (pools[0].Command().Version == "" && backend == c.Engine.Backend),
+		reader.Engine == "" || (pools[0].Command().Version == "" && backend == c.Engine.Backend),
 		rulesKey,
 		c.Engine.Rules,
 	)
-	setIf(!slices.Contains(r.reportedKeys, tunable.TensorParallel), tunable.TensorParallel, c.Engine.TensorParallelSize)
-	return r, nil
+	setIf(!slices.Contains(reader.reportedKeys, tunable.TensorParallel), tunable.TensorParallel, c.Engine.TensorParallelSize)
+	return reader, nil
 }
 
 // hardwareOf returns the keys of a server's GPU and model, as far as the catalogues have them. A report chooses no
@@ -204,58 +204,58 @@ func (p *pool) effectiveValue(key string) string {
 }
 
 // readReport returns what a report says of its servers, and their configuration alone.
-func (c *Config) readReport(report *serverinfo.Report) (*reportedSettings, *Config, error) {
-	r, err := c.newReportReader(report)
+func (c *Config) readReport(report *serverinfo.Report) (*serverDescription, *Config, error) {
+	reader, err := c.newReportReader(report)
 	if err != nil {
 		return nil, nil, err
 	}
-	serverConfig, err := r.resolve(r.fleet)
+	serverConfig, err := reader.resolve(reader.fleet)
 	if err != nil {
 		return nil, nil, err
 	}
-	serverConfig = r.withoutDefaults(serverConfig)
+	serverConfig = reader.withoutDefaults(serverConfig)
 
-	description := &reportedSettings{
-		sourceName:   filepath.Base(r.Name),
+	description := &serverDescription{
+		sourceName:   filepath.Base(reader.Name),
 		valuesByKey:  map[string]json.RawMessage{},
 		servers:      serverConfig.userServers,
-		reportedKeys: r.reportedKeys,
+		reportedKeys: reader.reportedKeys,
 	}
 
 	// Only a report of all arguments has both the tensor-parallel size and the CUDA graph size.
-	isExcerpt := r.Log != nil && !r.HasCommand()
-	description.hasAllArgs = r.Engine != "" && !isExcerpt &&
-		slices.Contains(r.reportedKeys, tunable.TensorParallel) && slices.Contains(r.reportedKeys, cudaGraphKey)
-	hasFlags := len(r.reportedKeys) > 0 || r.fleet.Pools[0].Command().MaxImages() != nil
-	if r.Engine == "" || !hasFlags {
+	isExcerpt := reader.Log != nil && !reader.HasCommand()
+	description.hasAllArgs = reader.Engine != "" && !isExcerpt &&
+		slices.Contains(reader.reportedKeys, tunable.TensorParallel) && slices.Contains(reader.reportedKeys, cudaGraphKey)
+	hasFlags := len(reader.reportedKeys) > 0 || reader.fleet.Pools[0].Command().MaxImages() != nil
+	if reader.Engine == "" || !hasFlags {
 		description.servers.fleet = nil
 	}
 
 	for _, l := range serverConfig.keyTracker.Leaves() {
-		if serverConfig.isFromServer(l.Path) || r.hardwareByKey[l.Path] != "" {
+		if serverConfig.isFromServer(l.Path) || reader.hardwareByKey[l.Path] != "" {
 			description.valuesByKey[l.Path] = l.Value
 		}
 	}
 
-	if r.HasCommand() && !c.runsCheckpointOf(r.fleet.Pools[0].Command()) {
+	if reader.HasCommand() && !c.runsCheckpointOf(reader.fleet.Pools[0].Command()) {
 		delete(description.valuesByKey, checkpointBytesKey)
-	} else if r.HasCommand() {
-		description.drafts = draftsOf(r.Log, serverConfig)
+	} else if reader.HasCommand() {
+		description.drafts = draftsOf(reader.Log, serverConfig)
 	}
 	return description, serverConfig, nil
 }
 
 // applyReport makes a report one of the descriptions. If isMeasured, the user's keys describe the very servers that
 // made it, and otherwise they may ask what a change would do.
-func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
-	description, serverConfig, err := c.readReport(r)
+func (c *Config) applyReport(report *serverinfo.Report, isMeasured bool) error {
+	description, serverConfig, err := c.readReport(report)
 	if err != nil {
 		return err
 	}
 
-	tokens := r.BlockSize * r.NumBlocks
-	if !serverConfig.namesGPU() && r.NumBlocks > 0 { // nothing else can size the cache
-		blocks := r.NumBlocks
+	tokens := report.BlockSize * report.NumBlocks
+	if !serverConfig.namesGPU() && report.NumBlocks > 0 { // nothing else can size the cache
+		blocks := report.NumBlocks
 		if c.isExplicit(tunable.BlockSize) && tokens > 0 {
 			blocks = tokens / c.Engine.BlockSize
 		}
@@ -276,7 +276,7 @@ func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
 		serverConfig = point.Config
 	}
 
-	description.observeCache(r, serverConfig, isMeasured && c.userServers.fleet != nil)
+	description.observeCache(report, serverConfig, isMeasured && c.userServers.fleet != nil)
 	c.applyDescriptions()
 	return nil
 }
@@ -308,10 +308,10 @@ func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, f
 
 // observeCache takes the KV cache of a report as that of some resolved servers. A command without a GPU memory
 // utilization means the default one.
-func (s *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, hasCommand bool) {
+func (s *serverDescription) observeCache(report *serverinfo.Report, servers *Config, hasCommand bool) {
 	pools := servers.pools()
 	deployment := pools[0].deployment()
-	blocks, formatSize := cacheOf(r, deployment)
+	blocks, formatSize := cacheOf(report, deployment)
 	if len(pools) > 1 || blocks <= 0 {
 		return
 	}
@@ -331,7 +331,7 @@ func (s *reportedSettings) observeCache(r *serverinfo.Report, servers *Config, h
 			"%s reports a KV cache of %s, which %s has no room for, so the cache is estimated: %s.",
 			s.sourceName, formatSize(float64(blocks)), deployment.Describe(), checkLayoutAdvice)
 	}
-	if cache := s.servers.Cache; r.Log != nil && cache != nil && cache.IsFarOff() {
+	if cache := s.servers.Cache; report.Log != nil && cache != nil && cache.IsFarOff() {
 		s.cacheWarnings.Add("description_in_doubt",
 			"%s has a KV cache of %s, which is used, but about %s are expected of %s: check that this is the GPU and the model of the log.",
 			s.sourceName,
@@ -351,11 +351,11 @@ func (b *Base) WithReport(report *serverinfo.Report) (*Base, error) {
 // Differences compares a report with the configuration, key by key. Another engine, model or topology is the only
 // difference, since all others follow. It is for this module's own packages.
 func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.Difference, err error) {
-	r, err := p.newReportReader(report)
+	reader, err := p.newReportReader(report)
 	if err != nil {
 		return nil, err
 	}
-	reported, err := r.resolve(r.fleet)
+	reported, err := reader.resolve(reader.fleet)
 	if err != nil {
 		return nil, err
 	}
@@ -372,11 +372,11 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 		}
 
 		sameShape, _ := p.compareModels(
-			cmp.Or(r.hardwareByKey[tunable.Model], configuredPool.Latency.ModelName),
+			cmp.Or(reader.hardwareByKey[tunable.Model], configuredPool.Latency.ModelName),
 			configuredPool.Latency.ModelName,
 		)
 		switch {
-		case r.Engine != "" && r.Engine != configuredPool.Engine.Backend:
+		case reader.Engine != "" && reader.Engine != configuredPool.Engine.Backend:
 			return differs(tunable.Engine), nil
 		case !sameShape:
 			return differs(tunable.Model), nil
@@ -390,13 +390,13 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 		}
 
 		// Compare the keys that both the report and the user state.
-		compared := slices.Concat(r.reportedKeys, slices.Collect(maps.Keys(r.hardwareByKey)))
+		compared := slices.Concat(reader.reportedKeys, slices.Collect(maps.Keys(reader.hardwareByKey)))
 		for _, key := range reported.serverSync().effectiveRecord().Keys {
 			compared = append(compared, toCommonKey(key))
 		}
 		for _, key := range sortedSet(compared) {
 			isUnread := slices.ContainsFunc(reported.userServers.commandRecord.Unmodelled, func(flag string) bool {
-				return servercmd.Key(r.Engine, strings.TrimLeft(flag, "-")) == key
+				return servercmd.Key(reader.Engine, strings.TrimLeft(flag, "-")) == key
 			})
 			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) &&
 				key != tunable.Model && key != tunable.Drafts && !isUnread

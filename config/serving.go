@@ -21,68 +21,68 @@ type Serving struct {
 
 // PrepareServing builds a service from a configuration loaded with [Sources].Served.
 func PrepareServing(c *Config, o Options) (*Serving, error) {
-	v := &Serving{config: c}
-	plan, options, err := v.folder.begin(c, &o)
+	s := &Serving{config: c}
+	plan, options, err := s.folder.begin(c, &o)
 	if err == nil {
 		err = c.fillRunInfo(plan, o.Tool)
 	}
 	if err == nil {
-		v.server, err = run.NewServer(plan, options)
+		s.server, err = run.NewServer(plan, options)
 	}
 	if err != nil {
-		return nil, errors.Join(c.explainRunError(err), v.Abort())
+		return nil, errors.Join(c.explainRunError(err), s.Abort())
 	}
-	return v, nil
+	return s, nil
 }
 
 // Stepper returns the service as a stepper at time 0. notify receives each call's progress.
-func (v *Serving) Stepper(notify func(simulate.News)) *simulate.Stepper {
-	return v.server.Stepper(notify)
+func (s *Serving) Stepper(notify func(simulate.News)) *simulate.Stepper {
+	return s.server.Stepper(notify)
 }
 
 // ContextTokens returns the limit on a call's prompt plus output: the smaller of the model's context
 // and a rank's KV capacity, in the largest pool.
-func (v *Serving) ContextTokens() int { return v.server.ContextTokens() }
+func (s *Serving) ContextTokens() int { return s.server.ContextTokens() }
 
 // Engine returns the engine that stands for the service in its metrics: that of the last pool.
-func (v *Serving) Engine() engine.Settings {
-	pools := v.config.pools()
+func (s *Serving) Engine() engine.Settings {
+	pools := s.config.pools()
 	return pools[len(pools)-1].deployment().Engine
 }
 
 // Position returns an instance's index in the service.
-func (v *Serving) Position(in *cluster.Instance) int {
-	return slices.Index(v.server.Instances(), in)
+func (s *Serving) Position(in *cluster.Instance) int {
+	return slices.Index(s.server.Instances(), in)
 }
 
 // Instances returns the number of instances.
-func (v *Serving) Instances() int { return len(v.server.Instances()) }
+func (s *Serving) Instances() int { return len(s.server.Instances()) }
 
 // Ranks returns the number of data-parallel ranks of each instance.
-func (v *Serving) Ranks() (ranks []int) {
-	for _, in := range v.server.Instances() {
+func (s *Serving) Ranks() (ranks []int) {
+	for _, in := range s.server.Instances() {
 		ranks = append(ranks, max(1, in.Use().Ranks))
 	}
 	return ranks
 }
 
 // Changes reports whether the configuration scales instances or schedules faults.
-func (v *Serving) Changes() bool { return v.server.Changes() }
+func (s *Serving) Changes() bool { return s.server.Changes() }
 
 // Config returns the resolved configuration.
-func (v *Serving) Config() *Config { return v.config }
+func (s *Serving) Config() *Config { return s.config }
 
 // Findings returns the findings that are known before any call arrives.
-func (v *Serving) Findings() metrics.Findings { return v.server.Findings() }
+func (s *Serving) Findings() metrics.Findings { return s.server.Findings() }
 
 // Notes returns the derivations of settings, and the text of the findings.
-func (v *Serving) Notes() []string { return noteLines(v.config, v.Findings()) }
+func (s *Serving) Notes() []string { return noteLines(s.config, s.Findings()) }
 
 // Finish completes the files of a run that has ended.
-func (v *Serving) Finish(end simulate.End) (*Result, error) {
-	r, err := v.server.Finish(end)
-	return v.folder.save(r, err)
+func (s *Serving) Finish(end simulate.End) (*Result, error) {
+	r, err := s.server.Finish(end)
+	return s.folder.save(r, err)
 }
 
 // Abort deletes the run's files.
-func (v *Serving) Abort() error { return v.folder.abort() }
+func (s *Serving) Abort() error { return s.folder.abort() }

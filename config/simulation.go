@@ -146,24 +146,24 @@ func Prepare(ctx context.Context, c *Config, o Options) (*Simulation, error) {
 }
 
 func (s *Simulation) prepare(ctx context.Context, o *Options) error {
-	c := s.config
-	plan, options, err := s.folder.begin(c, o)
+	cfg := s.config
+	plan, options, err := s.folder.begin(cfg, o)
 	if err == nil && o.predictionDir != "" {
-		c.Output.Dir = &o.predictionDir
+		cfg.Output.Dir = &o.predictionDir
 		markAsPrediction(plan, s.trace)
 	}
 
 	if err == nil && s.trace == nil {
-		s.trace, err = c.openTrace()
+		s.trace, err = cfg.openTrace()
 	} else if err == nil {
-		s.trace = c.checkRebuiltTraffic(s.trace)
+		s.trace = cfg.checkRebuiltTraffic(s.trace)
 	}
 
 	if err == nil {
-		_, c.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
+		_, cfg.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
 		err = cmp.Or(
 			ctx.Err(),
-			c.fillRunInfo(plan, o.Tool),
+			cfg.fillRunInfo(plan, o.Tool),
 			frommetrics.SaveWithRun(s.trace, options.Draft),
 		)
 	}
@@ -171,7 +171,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		return err
 	}
 
-	if traceKeys := keys.Diff(Defaults().Trace, c.Trace); o.Trace != nil {
+	if traceKeys := keys.Diff(Defaults().Trace, cfg.Trace); o.Trace != nil {
 		for _, key := range slices.DeleteFunc(traceKeys, func(key string) bool { return key == "path" }) {
 			plan.Findings.Join(metrics.NoEffect("trace."+key, "the run was given a trace that is already read"))
 		}

@@ -198,22 +198,22 @@ func (s *storedRun) ungroupedEngine(key string) *ungroupedEngine {
 var engineInputPattern = regexp.MustCompile(`(^|\.)(engine|latency)(\.|$)|\.(buckets(\.\d+)?|prefill|decode)$`)
 
 // changesEngine reports whether a flag, a setting or code has overridden a key of [engineInputPattern].
-func changesEngine(r *keys.Reading) bool {
-	return slices.ContainsFunc(r.Overrides(), engineInputPattern.MatchString)
+func changesEngine(tracker *keys.Reading) bool {
+	return slices.ContainsFunc(tracker.Overrides(), engineInputPattern.MatchString)
 }
 
-// repeatedTrace returns the trace of the run if the configuration that r reads repeats it, or else nil.
-func (s *storedRun) repeatedTrace(r *keys.Reading) *rundir.Trace {
+// repeatedTrace returns the trace of the run if the configuration that tracker reads repeats it, or else nil.
+func (s *storedRun) repeatedTrace(tracker *keys.Reading) *rundir.Trace {
 	overridden := func(key string) bool { return keys.Within(key, "trace.path") }
-	if s == nil || slices.ContainsFunc(r.Overrides(), overridden) {
+	if s == nil || slices.ContainsFunc(tracker.Overrides(), overridden) {
 		return nil
 	}
 	return s.trace
 }
 
 // readAsLogged reports whether t is a request log that the run read before versions filled the gaps of logs.
-func (s *storedRun) readAsLogged(t trace.Trace, r *keys.Reading) bool {
-	if s == nil || t.Report().Summary == "" || slices.Contains(r.Overrides(), "trace.rows") {
+func (s *storedRun) readAsLogged(t trace.Trace, tracker *keys.Reading) bool {
+	if s == nil || t.Report().Summary == "" || slices.Contains(tracker.Overrides(), "trace.rows") {
 		return false
 	}
 	return slices.ContainsFunc(s.traces, func(stored rundir.Trace) bool {
@@ -223,8 +223,8 @@ func (s *storedRun) readAsLogged(t trace.Trace, r *keys.Reading) bool {
 
 // keepsDerived reports whether settings that an earlier run derived from other inputs count as the
 // user's, because its run.json does not list them.
-func (s *storedRun) keepsDerived(r *keys.Reading) bool {
-	return s != nil && s.lacksDerivedList && (s.hasStaleDerived || changesEngine(r))
+func (s *storedRun) keepsDerived(tracker *keys.Reading) bool {
+	return s != nil && s.lacksDerivedList && (s.hasStaleDerived || changesEngine(tracker))
 }
 
 // storedEngine returns the engine that the earlier run resolved for a pool, or nil.

@@ -168,45 +168,45 @@ func (c *Config) checkStudy() error {
 }
 
 // Notes is [Simulation.Notes] for the configured run.
-func (y *Study) Notes() []string { return y.configuredRun.Notes() }
+func (s *Study) Notes() []string { return s.configuredRun.Notes() }
 
 // Run runs all sizes in parallel. If ctx is cancelled, it leaves no files.
-func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
+func (s *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var trials sync.WaitGroup
 	defer trials.Wait()
 	defer cancel(nil)
 
-	if calls := y.configuredRun.trace.Report().Calls; y.progress != nil {
-		y.runner.Progress = func(done int) {
-			y.progress(done*calls, len(y.results.Trials)*calls)
+	if calls := s.configuredRun.trace.Report().Calls; s.progress != nil {
+		s.runner.Progress = func(done int) {
+			s.progress(done*calls, len(s.results.Trials)*calls)
 		}
 	}
 
 	// The trials run in the background, beside the configured run, and share its trace.
-	y.configuredRun.trace = transform.Pooled(y.configuredRun.trace)
+	s.configuredRun.trace = transform.Pooled(s.configuredRun.trace)
 	trials.Go(func() {
-		if err := y.runner.Each(ctx, len(y.results.Trials), y.runTrial); err != nil {
+		if err := s.runner.Each(ctx, len(s.results.Trials), s.runTrial); err != nil {
 			cancel(err)
 		}
 	})
 
 	var ideal *fleet.Ideal
-	y.configuredRun.run.AbandonWith(ctx)
-	r, err := y.configuredRun.run.Run(ctx)
+	s.configuredRun.run.AbandonWith(ctx)
+	r, err := s.configuredRun.run.Run(ctx)
 	if err == nil {
 		trials.Wait()
 	}
 	err = cmp.Or(input.CheckUnchanged(), context.Cause(ctx), err)
 	if err == nil {
-		ideal, err = y.conclude(r)
+		ideal, err = s.conclude(r)
 	}
 
-	saved, err := y.configuredRun.folder.save(r, err)
+	saved, err := s.configuredRun.folder.save(r, err)
 	if err != nil {
 		return nil, err
 	}
-	if dir := y.configuredRun.config.Output.Dir; dir != nil && saved.Dir != *dir {
+	if dir := s.configuredRun.config.Output.Dir; dir != nil && saved.Dir != *dir {
 		return nil, usererr.New("%s is unchanged, because the new result is unfinished", *dir).
 			Remedy("Find that result in %s.", saved.Dir)
 	}
@@ -214,13 +214,13 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 }
 
 // runTrial runs trial i: the trace without faults and files, with the pool at a fixed size.
-func (y *Study) runTrial(ctx context.Context, i int) (err error) {
-	plan, t := *y.configuredRun.run.Plan(), &y.results.Trials[i]
+func (s *Study) runTrial(ctx context.Context, i int) (err error) {
+	plan, t := *s.configuredRun.run.Plan(), &s.results.Trials[i]
 	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
-	plan.Pools[y.poolIndex].Instances, plan.Pools[y.poolIndex].Scaling.Policy =
+	plan.Pools[s.poolIndex].Instances, plan.Pools[s.poolIndex].Scaling.Policy =
 		t.Instances,
 		fleet.None
-	t.EndMs, err = y.runner.Rows(ctx, &plan, y.configuredRun.trace, t.Row, t.Task)
+	t.EndMs, err = s.runner.Rows(ctx, &plan, s.configuredRun.trace, t.Row, t.Task)
 	if err != nil {
 		return usererr.New("with %d instances, %w", t.Instances, err)
 	}
@@ -228,17 +228,17 @@ func (y *Study) runTrial(ctx context.Context, i int) (err error) {
 }
 
 // conclude compares the configured run with the trials, and writes ideal.csv.
-func (y *Study) conclude(r *run.Result) (*fleet.Ideal, error) {
-	if y.results.Actual.Overflow {
-		return nil, tooManyWindows(y.results.Actual.WindowMs)
+func (s *Study) conclude(r *run.Result) (*fleet.Ideal, error) {
+	if s.results.Actual.Overflow {
+		return nil, tooManyWindows(s.results.Actual.WindowMs)
 	}
 
-	y.results.Sizes, y.results.EndMs = r.Summary.Scaling.Pools[y.poolIndex].Sizes, r.ClockMs
-	r.Summary.Findings.Join(y.noEffectFindings...)
-	y.results.Configured = r.Summary
-	ideal := y.results.Ideal()
+	s.results.Sizes, s.results.EndMs = r.Summary.Scaling.Pools[s.poolIndex].Sizes, r.ClockMs
+	r.Summary.Findings.Join(s.noEffectFindings...)
+	s.results.Configured = r.Summary
+	ideal := s.results.Ideal()
 
-	d := y.configuredRun.folder.draft.Load()
+	d := s.configuredRun.folder.draft.Load()
 	if d == nil {
 		return ideal, nil
 	}

@@ -18,7 +18,7 @@ type Acceptance interface {
 // an n-gram lookup does. Only synchronous scheduling can make use of that.
 type Drafter interface {
 	// Drafts returns how many tokens are offered for the request's next pass.
-	Drafts(r *Request, most int32) int32
+	Drafts(r *Request, maxDrafts int32) int32
 }
 
 // Speculator is a rank that supports speculative decoding. Until Speculate is called, it uses

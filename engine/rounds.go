@@ -22,7 +22,7 @@ type Repeater interface {
 	SteadyRounds(work []latency.Pass) int
 	// Round runs one round, and updates work to the newly scheduled pass. continued is that pass's [Pass.Continued],
 	// and looks says that [Tiered.Look] may have block events to report.
-	Round(work []latency.Pass, fx *Effects) (continued int, looks bool)
+	Round(work []latency.Pass, fx *Effects) (continued int, mayHaveEvents bool)
 	// EndRounds is called after n rounds. It appends the tokens that those rounds have not reported as events.
 	EndRounds(n int, dst []Yield) []Yield
 }
@@ -80,14 +80,14 @@ func (m *groupMember) steadyRounds(work []latency.Pass) int {
 }
 
 // Round implements [Repeater].
-func (g *Group) Round(work []latency.Pass, fx *Effects) (continued int, looks bool) {
+func (g *Group) Round(work []latency.Pass, fx *Effects) (continued int, mayHaveEvents bool) {
 	maxTokens := int64(0)
 	for _, i := range g.repeatingRanks {
 		firstEvent := len(fx.Blocks)
-		n, mayHaveEvents := g.members[i].repeater.Round(work[i:i+1], fx)
+		n, rankMayHaveEvents := g.members[i].repeater.Round(work[i:i+1], fx)
 		fx.MarkRank(firstEvent, i)
 		continued += n
-		looks = looks || mayHaveEvents
+		mayHaveEvents = mayHaveEvents || rankMayHaveEvents
 		maxTokens = max(maxTokens, work[i].DecodeNew)
 	}
 
@@ -95,7 +95,7 @@ func (g *Group) Round(work []latency.Pass, fx *Effects) (continued int, looks bo
 	if maxTokens != work[0].Padded {
 		g.padRanks(&work[0], work[1:])
 	}
-	return continued, looks
+	return continued, mayHaveEvents
 }
 
 // EndRounds implements [Repeater].

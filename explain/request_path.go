@@ -110,20 +110,20 @@ func (s *Story) writeDecisions(b *textBuilder) {
 
 // writeLoss describes when the request lost its instance, and what that cost.
 func writeLoss(b *textBuilder, r *rundir.Record) {
-	l := r.Loss
-	if l == nil {
+	loss := r.Loss
+	if loss == nil {
 		return
 	}
 
 	when := "its instance"
-	if l.Instance >= 0 {
-		when = fmt.Sprintf("its instance, %d, at %s ms", l.Instance, formatExactMs(l.AtMs))
+	if loss.Instance >= 0 {
+		when = fmt.Sprintf("its instance, %d, at %s ms", loss.Instance, formatExactMs(loss.AtMs))
 	}
 	if !r.Resumed() {
 		writeParagraph(b, "It lost %s and was not placed again.", when)
 	} else {
 		writeParagraph(b, "It lost %s and was placed again %s. It made no progress for %s ms.",
-			when, human.Plural(l.Retries, "time"), formatNumber(l.Ms))
+			when, human.Plural(loss.Retries, "time"), formatNumber(loss.Ms))
 	}
 	b.WriteByte('\n')
 }

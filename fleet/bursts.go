@@ -18,16 +18,16 @@ const peakDecayMs = 1_800_000
 // updateFloor returns the size below which the pool should not shrink, given the size that it needs now and the size
 // that it has. The floor never makes a pool grow.
 func (b *burstGuard) updateFloor(s *Snapshot, neededSize, currentSize int) int {
-	now, before := float64(s.Traffic.Offered), b.prevArrivals
-	doubledOrHalved := max(now, before) > 2*min(now, before)
-	beyondChance := math.Abs(math.Sqrt(now)-math.Sqrt(before)) > 2.5 // 3.5 standard errors for two Poisson counts
-	jumped := s.AtMs > s.WindowMs && doubledOrHalved && beyondChance // the first window has none to compare with
-	alternates := b.jumpsMs[2] == 0 || b.lastJumpWasUp != (now > before)
+	arrivals, prevArrivals := float64(s.Traffic.Offered), b.prevArrivals
+	doubledOrHalved := max(arrivals, prevArrivals) > 2*min(arrivals, prevArrivals)
+	beyondChance := math.Abs(math.Sqrt(arrivals)-math.Sqrt(prevArrivals)) > 2.5 // 3.5 standard errors for two Poisson counts
+	jumped := s.AtMs > s.WindowMs && doubledOrHalved && beyondChance            // the first window has none to compare with
+	alternates := b.jumpsMs[2] == 0 || b.lastJumpWasUp != (arrivals > prevArrivals)
 	if jumped && alternates {
-		b.lastJumpWasUp = now > before
+		b.lastJumpWasUp = arrivals > prevArrivals
 		b.jumpsMs = [3]float64{b.jumpsMs[1], b.jumpsMs[2], s.AtMs}
 	}
-	b.prevArrivals = now
+	b.prevArrivals = arrivals
 
 	notBursty := b.jumpsMs[0] == 0 || s.AtMs-b.jumpsMs[0] > lookbackMs // fewer than three recent jumps
 	if notBursty {

@@ -87,15 +87,15 @@ func (p *poolBill) failedMs(endMs float64) float64 {
 
 // Order accounts for an order. Times must not decrease.
 func (b *Bill) Order(o *Order) {
-	p := &b.pools[o.Pool]
+	pool := &b.pools[o.Pool]
 	switch o.Kind {
 	case Start:
-		p.numStarted++
+		pool.numStarted++
 	case Leave:
-		p.numStopped++
+		pool.numStopped++
 	}
 
-	prev := p.sizes[len(p.sizes)-1]
+	prev := pool.sizes[len(pool.sizes)-1]
 	next := metrics.PoolSize{
 		TimeMs:   o.AtMs,
 		Ready:    o.Sizes[Ready],
@@ -105,16 +105,16 @@ func (b *Bill) Order(o *Order) {
 
 	// A pool without scaling goes on paying for an instance that a fault has removed, until a new one takes its place.
 	// Failed counts such instances, and cannot exceed what the pool lacks of its initial size.
-	missing := max(0, p.Initial-next.Paid())
+	missing := max(0, pool.Initial-next.Paid())
 	next.Failed = min(prev.Failed, missing)
 	byFault := o.Cause == string(Crash) || o.Cause == string(Hang)
-	if byFault && p.paysForLost && o.Kind == Leave {
+	if byFault && pool.paysForLost && o.Kind == Leave {
 		next.Failed = min(prev.Failed+1, missing)
 	}
 
 	prev.TimeMs = o.AtMs // so that only the counts are compared
 	if next != prev {
-		p.sizes.set(next)
+		pool.sizes.set(next)
 		b.total.set(metrics.PoolSize{
 			TimeMs: o.AtMs,
 			Ready:  b.total[len(b.total)-1].Ready + next.Paid() - prev.Paid(),
@@ -125,34 +125,34 @@ func (b *Bill) Order(o *Order) {
 // Close returns the cost of a run that ended at endMs and started the given number of tasks. busyMs
 // is the time that each pool spent in passes.
 func (b *Bill) Close(run *metrics.Summary, tasks int64, busyMs []float64, endMs float64) *metrics.Scaling {
-	s := &metrics.Scaling{}
-	s.USD = new(0.0)
-	b.total.fillSizeStats(&s.FleetUse, endMs)
+	scaling := &metrics.Scaling{}
+	scaling.USD = new(0.0)
+	b.total.fillSizeStats(&scaling.FleetUse, endMs)
 	for i := range b.pools {
-		u := b.pools[i].usage(busyMs[i], endMs)
-		s.Pools = append(s.Pools, u)
-		s.Started += u.Started
-		s.Stopped += u.Stopped
-		s.GPUHours += u.GPUHours
-		s.StartingGPUHours += u.StartingGPUHours
-		s.DrainingGPUHours += u.DrainingGPUHours
-		s.IdleGPUHours += u.IdleGPUHours
+		usage := b.pools[i].usage(busyMs[i], endMs)
+		scaling.Pools = append(scaling.Pools, usage)
+		scaling.Started += usage.Started
+		scaling.Stopped += usage.Stopped
+		scaling.GPUHours += usage.GPUHours
+		scaling.StartingGPUHours += usage.StartingGPUHours
+		scaling.DrainingGPUHours += usage.DrainingGPUHours
+		scaling.IdleGPUHours += usage.IdleGPUHours
 
 		// The total has a price only if every pool has one.
-		if s.USD == nil || u.USD == nil {
-			s.USD = nil
+		if scaling.USD == nil || usage.USD == nil {
+			scaling.USD = nil
 		} else {
-			*s.USD += *u.USD
+			*scaling.USD += *usage.USD
 		}
 	}
 
-	s.PerMillionOutputTokens = costPer(s.Cost, float64(run.OutputTokens)/1e6)
-	s.PerMillionTokens = costPer(s.Cost, float64(run.InputTokens+run.OutputTokens)/1e6)
-	s.PerTask = costPer(s.Cost, float64(tasks))
+	scaling.PerMillionOutputTokens = costPer(scaling.Cost, float64(run.OutputTokens)/1e6)
+	scaling.PerMillionTokens = costPer(scaling.Cost, float64(run.InputTokens+run.OutputTokens)/1e6)
+	scaling.PerTask = costPer(scaling.Cost, float64(tasks))
 	if run.Goodput != nil {
-		s.SLAMisses = new(run.Accounting.Offered - run.Goodput.Completed)
+		scaling.SLAMisses = new(run.Accounting.Offered - run.Goodput.Completed)
 	}
-	return s
+	return scaling
 }
 
 // usage returns the pool's GPU time and cost until endMs. Idle time is what is paid for, but is not spent starting,

@@ -23,8 +23,8 @@ type Gauge struct {
 
 	// shortfall is the fraction by which the estimate has proved too low, see [Gauge.calibrate].
 	shortfall float64
-	// overloadStart holds the time and the pool's counts from when every ready instance began to have a queue.
-	overloadStart struct {
+	// periodStart holds the time and the pool's counts from when every ready instance began to have a queue.
+	periodStart struct {
 		atMs           float64
 		ready, waiting int
 	}
@@ -70,16 +70,16 @@ func (m *requestMix) add(c *Completion) {
 // by which faults stretch the pool's passes.
 func (g *Gauge) Demand(s *Snapshot, p *Pool, slowdown float64) float64 {
 	g.observe(s, p)
-	ready, l := float64(p.Count(Ready)), p.Load()
+	ready, load := float64(p.Count(Ready)), p.Load()
 	demand := float64(slowdown * g.arrivalDemand(p))
 	if math.IsNaN(demand) { // the latency model cannot time a full batch
-		demand = float64(ready * l.Busy)
+		demand = float64(ready * load.Busy)
 	}
 
 	// If nothing has completed, the outputs may be longer than any seen so far, and their cost is underestimated. The
 	// demand is then at least the instances that the running requests fill.
 	if len(s.Traffic.Completed) == 0 && p.Job != Prefill {
-		demand = max(demand, float64(l.Running)/g.maxConcurrency(p))
+		demand = max(demand, float64(load.Running)/g.maxConcurrency(p))
 	}
 
 	g.calibrate(s, p, demand)
@@ -154,13 +154,13 @@ func (g *Gauge) arrivalDemand(p *Pool) float64 {
 	// The standard errors assume a Poisson count of equal pieces of work. With unequal prompts, work varies as if it
 	// came in fewer and larger pieces, called lumps. One lump is the work of 1 + CV² mean requests, where CV is the
 	// coefficient of variation of a request's work: that of the prompt length, times the prompts' share of the work.
-	lump := 1.0
+	requestsPerLump := 1.0
 	if m, promptFraction := &g.mix, total.tokens*tokenMs/workMs(total); m.inputTokens > 0 {
-		lump += float64(promptFraction * promptFraction * (m.inputSquares*m.requests/(m.inputTokens*m.inputTokens) - 1))
+		requestsPerLump += float64(promptFraction * promptFraction * (m.inputSquares*m.requests/(m.inputTokens*m.inputTokens) - 1))
 	}
 
 	// The shortest span is applied last, so the latest arrivals have the final say.
-	demand, lumpMs := workMs(total)/total.ms, lump*workMs(total)/total.requests
+	demand, lumpMs := workMs(total)/total.ms, requestsPerLump*workMs(total)/total.requests
 	for _, a := range slices.Backward(recent) {
 		n := workMs(a) / lumpMs // a Poisson count, whose square root has a standard error of ½, so ±1 is two errors
 		low, high := max(math.Sqrt(n)-1, 0), math.Sqrt(n+1)+1
@@ -218,16 +218,16 @@ func (g *Gauge) calibrate(s *Snapshot, p *Pool, demand float64) {
 		hasSpareTime := in.Busy < saturatedBusy
 		return in.State == Ready && (noQueue || p.blockedByOtherPool(&in) || hasSpareTime)
 	}
-	jammed := len(s.Traffic.Completed) > 0 && !slices.ContainsFunc(p.Instances, hasRoom)
+	overloaded := len(s.Traffic.Completed) > 0 && !slices.ContainsFunc(p.Instances, hasRoom)
 
-	if jammed && ready == g.overloadStart.ready {
-		if s.AtMs-g.overloadStart.atMs < minOverloadMs {
+	if overloaded && ready == g.periodStart.ready {
+		if s.AtMs-g.periodStart.atMs < minOverloadMs {
 			return
 		}
 
 		// The growth must stand out from the few requests that always wait for the next pass.
 		// The threshold is 2 % of the arrivals in minOverloadMs, and two requests for each instance.
-		queueGrowth := float64(waiting - g.overloadStart.waiting)
+		queueGrowth := float64(waiting - g.periodStart.waiting)
 		noise := float64(0.02*minOverloadMs/s.WindowMs*float64(s.Traffic.Offered)) + float64(2*ready)
 		if demand > 0 && queueGrowth > noise {
 			g.shortfall = max(g.shortfall, min(float64(ready)/demand, 4)-1)
@@ -235,7 +235,7 @@ func (g *Gauge) calibrate(s *Snapshot, p *Pool, demand float64) {
 	}
 
 	// Start a new period of observation.
-	g.overloadStart.atMs = s.AtMs
-	g.overloadStart.ready = ready
-	g.overloadStart.waiting = waiting
+	g.periodStart.atMs = s.AtMs
+	g.periodStart.ready = ready
+	g.periodStart.waiting = waiting
 }

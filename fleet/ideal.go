@@ -44,19 +44,19 @@ type countsByClass map[string]sloCounts
 // tasksKey is the key under which whole tasks are counted, if the SLA has targets for them. No class has this name.
 const tasksKey = "\x00tasks"
 
-func (c countsByClass) add(class string, t sloCounts) {
-	c[class] = sloCounts{c[class].requests + t.requests, c[class].good + t.good}
+func (c countsByClass) add(class string, counts sloCounts) {
+	c[class] = sloCounts{c[class].requests + counts.requests, c[class].good + counts.good}
 }
 
 // worstAttainment returns the number of requests in all classes, and the lowest attainment of any class or of the
 // tasks. The attainment is nil without requests.
 func (c countsByClass) worstAttainment() (requests int64, attainment *float64) {
-	for class, t := range c {
+	for class, counts := range c {
 		if class != tasksKey {
-			requests += t.requests
+			requests += counts.requests
 		}
-		if attainment == nil || *t.attainment() < *attainment {
-			attainment = t.attainment()
+		if attainment == nil || *counts.attainment() < *attainment {
+			attainment = counts.attainment()
 		}
 	}
 	return requests, attainment
@@ -197,36 +197,36 @@ func (s *Study) Ideal() *Ideal {
 
 	totals := countsByClass{}
 	for i, windowCounts := range s.Actual.windows {
-		w := Window{
+		window := Window{
 			StartMs: float64(float64(i) * ideal.WindowMs),
 			Missed:  s.missesSLO(&s.Actual, i),
 		}
-		w.Requests, w.Within = windowCounts.worstAttainment()
+		window.Requests, window.Within = windowCounts.worstAttainment()
 
 		// The last window ends with the run, but lasts at least 1 ms.
-		endMs := min(w.StartMs+ideal.WindowMs, max(s.EndMs, w.StartMs+1))
-		readyMs := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
-		w.Had = math.Round(readyMs/(endMs-w.StartMs)*1e6) / 1e6
+		endMs := min(window.StartMs+ideal.WindowMs, max(s.EndMs, window.StartMs+1))
+		readyMs := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, window.StartMs, endMs)
+		window.Had = math.Round(readyMs/(endMs-window.StartMs)*1e6) / 1e6
 
 		trial, met := s.smallestPassingTrial(i)
 		size := trial.Instances
 		if met {
-			w.Needed = &size
+			window.Needed = &size
 		} else {
 			ideal.Unmet++
 		}
-		w.TooFew = w.Requests > 0 && w.Had < float64(size)
-		if w.TooFew {
+		window.TooFew = window.Requests > 0 && window.Had < float64(size)
+		if window.TooFew {
 			ideal.Below++
 		}
 
 		// The needed fleet is paid only until its own trial ended. The configured run may have taken longer, to work
 		// off a backlog.
-		neededMs := min(ideal.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1))
+		neededMs := min(ideal.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-window.StartMs, 1))
 		ideal.NeededGPUHours += s.Pool.gpuHours(float64(size) * neededMs)
-		ideal.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, w.StartMs, endMs))
+		ideal.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, window.StartMs, endMs))
 
-		ideal.Windows = append(ideal.Windows, w)
+		ideal.Windows = append(ideal.Windows, window)
 		for class, counts := range windowCounts {
 			totals.add(class, counts)
 		}

@@ -16,9 +16,9 @@ import (
 )
 
 // CSV returns the content of ideal.csv.
-func (d *Ideal) CSV() []byte {
+func (ideal *Ideal) CSV() []byte {
 	b := []byte("start_ms,requests,needed,had,within_sla,too_few\n")
-	for _, w := range d.Windows {
+	for _, w := range ideal.Windows {
 		needed := math.NaN()
 		if w.Needed != nil {
 			needed = float64(*w.Needed)
@@ -35,18 +35,18 @@ func (d *Ideal) CSV() []byte {
 }
 
 // String formats the result as a table.
-func (d *Ideal) String() string { return d.render(metrics.TableWidth) }
+func (ideal *Ideal) String() string { return ideal.render(metrics.TableWidth) }
 
 // WriteText prints the table.
-func (d *Ideal) WriteText(w io.Writer) error {
-	_, err := io.WriteString(w, d.render(screen.WidthUpTo(w, metrics.TableWidth)))
+func (ideal *Ideal) WriteText(w io.Writer) error {
+	_, err := io.WriteString(w, ideal.render(screen.WidthUpTo(w, metrics.TableWidth)))
 	return err
 }
 
 const legend = ` "had" is your fleet's average of ready instances. Equal windows share a row with their lowest attainment, ` +
 	`and the last window counts only until the run ends. To compare other sizes or autoscaler settings, use "reprise sweep".`
 
-func (d *Ideal) render(width int) string {
+func (ideal *Ideal) render(width int) string {
 	var b strings.Builder
 	paragraph := func(lines []string) {
 		if len(lines) > 0 {
@@ -54,32 +54,32 @@ func (d *Ideal) render(width int) string {
 		}
 	}
 
-	paragraph(d.Findings.Opening(width))
-	head := human.Wrap(d.headline(), width)
-	head = append(head, human.HangingIndent("your fleet  ", d.System, width)...)
-	if d.Load != nil {
-		head = append(head, human.HangingIndent("load        ", d.Load.String(), width)...)
+	paragraph(ideal.Findings.Opening(width))
+	head := human.Wrap(ideal.headline(), width)
+	head = append(head, human.HangingIndent("your fleet  ", ideal.System, width)...)
+	if ideal.Load != nil {
+		head = append(head, human.HangingIndent("load        ", ideal.Load.String(), width)...)
 	}
-	if usd := d.USDPerGPUHour; usd != nil {
+	if usd := ideal.USDPerGPUHour; usd != nil {
 		head = append(head, fmt.Sprintf("cost        $%s; the needed fleet costs $%s",
-			human.Number(*usd*d.HadGPUHours), human.Number(*usd*d.NeededGPUHours)))
+			human.Number(*usd*ideal.HadGPUHours), human.Number(*usd*ideal.NeededGPUHours)))
 	}
-	head = append(head, human.HangingIndent("not read    ", human.Names(d.NotRead), width)...)
+	head = append(head, human.HangingIndent("not read    ", human.Names(ideal.NotRead), width)...)
 	paragraph(head)
 
-	paragraph(d.windowLines(width))
-	paragraph(d.classLines(width))
-	paragraph(human.Wrap(d.Note+legend, width))
-	paragraph(d.Findings.Closing(width, "--json"))
+	paragraph(ideal.windowLines(width))
+	paragraph(ideal.classLines(width))
+	paragraph(human.Wrap(ideal.Note+legend, width))
+	paragraph(ideal.Findings.Closing(width, "--json"))
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-func (d *Ideal) classLines(width int) []string {
-	if d.Classes == nil {
+func (ideal *Ideal) classLines(width int) []string {
+	if ideal.Classes == nil {
 		return nil
 	}
 	lines := []string{"Each attainment is that of the worst class. Over all windows:"}
-	for _, c := range d.Classes {
+	for _, c := range ideal.Classes {
 		line := fmt.Sprintf("%s: %s of %s",
 			metrics.ClassName(c.Name), formatAttainment(c.Within), human.Plural(c.Requests, "request"))
 		lines = append(lines, human.HangingIndent("  ", line, width)...)
@@ -88,33 +88,33 @@ func (d *Ideal) classLines(width int) []string {
 }
 
 // windowLines has a row for each series of equal windows, with the attainment of its worst one.
-func (d *Ideal) windowLines(width int) []string {
+func (ideal *Ideal) windowLines(width int) []string {
 	t := screen.NewTable("from", "to", "needed", "had", "SLO attainment", "<")
-	for rest := d.Windows; len(rest) > 0; {
-		cells := d.cells(&rest[0])
+	for rest := ideal.Windows; len(rest) > 0; {
+		cells := ideal.cells(&rest[0])
 		worst := rest[0].Within
 		n := 1
-		for ; n < len(rest) && d.cells(&rest[n]) == cells; n++ {
+		for ; n < len(rest) && ideal.cells(&rest[n]) == cells; n++ {
 			if within := rest[n].Within; worst == nil || (within != nil && *within < *worst) {
 				worst = within
 			}
 		}
-		t.Add(d.formatClock(rest[0].StartMs), d.formatClock(rest[n-1].StartMs+d.WindowMs),
+		t.Add(ideal.formatClock(rest[0].StartMs), ideal.formatClock(rest[n-1].StartMs+ideal.WindowMs),
 			cells.needed, cells.had, formatAttainment(worst), cells.remark)
 		rest = rest[n:]
 	}
 
 	overall := fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.",
-		formatAttainment(d.Within), 100*d.Attain)
+		formatAttainment(ideal.Within), 100*ideal.Attain)
 	return append(t.Lines(width), human.Wrap(overall, width)...)
 }
 
 // windowCells are the cells in which the windows of one row agree.
 type windowCells struct{ needed, had, remark string }
 
-func (d *Ideal) cells(w *Window) windowCells {
+func (ideal *Ideal) cells(w *Window) windowCells {
 	c := windowCells{
-		needed: fmt.Sprintf(">%d", d.Largest),
+		needed: fmt.Sprintf(">%d", ideal.Largest),
 		had:    fmt.Sprint(math.Floor(10*w.Had) / 10),
 	}
 	if w.Needed != nil {
@@ -133,24 +133,24 @@ func (d *Ideal) cells(w *Window) windowCells {
 }
 
 // headline returns the opening sentences: whether the run met the SLO, and its GPU time against the needed one.
-func (d *Ideal) headline() string {
-	if d.NeededGPUHours == 0 {
+func (ideal *Ideal) headline() string {
+	if ideal.NeededGPUHours == 0 {
 		return ""
 	}
 
-	numMissed := len(lists.Filter(d.Windows, func(w Window) bool { return w.Missed }))
+	numMissed := len(lists.Filter(ideal.Windows, func(w Window) bool { return w.Missed }))
 	reason := ""
-	if d.Configured != nil {
-		reason = human.Sentence(judge.FactsOf(d.Configured).Judge(d.Attain).Reason())
+	if ideal.Configured != nil {
+		reason = human.Sentence(judge.FactsOf(ideal.Configured).Judge(ideal.Attain).Reason())
 	}
 	if reason != "" && numMissed == 0 {
 		return reason + " No single window shows that, so the sizes below may be too small."
 	}
 
-	usage := "It used " + human.Number(d.HadGPUHours) + " GPU-hours, "
-	needed := human.Number(d.NeededGPUHours)
-	switch excess := math.Round(100 * (d.HadGPUHours/d.NeededGPUHours - 1)); {
-	case d.Unmet > 0:
+	usage := "It used " + human.Number(ideal.HadGPUHours) + " GPU-hours, "
+	needed := human.Number(ideal.NeededGPUHours)
+	switch excess := math.Round(100 * (ideal.HadGPUHours/ideal.NeededGPUHours - 1)); {
+	case ideal.Unmet > 0:
 		usage += "and the traffic needed at least " + needed + "."
 	case excess > 0:
 		usage += fmt.Sprintf("%.0f %% more than the %s that the traffic needed.", excess, needed)
@@ -163,19 +163,19 @@ func (d *Ideal) headline() string {
 	verdict := "Your fleet met the SLO in every window."
 	if numMissed > 0 {
 		verdict = fmt.Sprintf("Your fleet missed the SLO in %s of %s.",
-			human.Count(float64(numMissed)), human.Counted(len(d.Windows), "window"))
+			human.Count(float64(numMissed)), human.Counted(len(ideal.Windows), "window"))
 	}
 	return human.Join(" ", reason, verdict, usage)
 }
 
 // formatClock formats the time since the start as hh:mm, with seconds if the window length needs them.
-func (d *Ideal) formatClock(atMs float64) string {
+func (ideal *Ideal) formatClock(atMs float64) string {
 	ms := int64(atMs)
 	text := fmt.Sprintf("%02d:%02d", ms/hourMs, ms/60_000%60)
-	if math.Mod(d.WindowMs, 60_000) != 0 {
+	if math.Mod(ideal.WindowMs, 60_000) != 0 {
 		text += fmt.Sprintf(":%02d", ms/1000%60)
 	}
-	if math.Mod(d.WindowMs, 1000) != 0 {
+	if math.Mod(ideal.WindowMs, 1000) != 0 {
 		text += fmt.Sprintf(".%03d", ms%1000)
 	}
 	return text

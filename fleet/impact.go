@@ -27,55 +27,55 @@ func NewImpact(plan []Fault) *Impact {
 }
 
 // Order counts an order.
-func (m *Impact) Order(o *Order) {
+func (im *Impact) Order(o *Order) {
 	switch o.Kind {
 	case Crash:
-		m.faults.Crashes++
+		im.faults.Crashes++
 	case Hang:
-		m.faults.Hangs++
+		im.faults.Hangs++
 	case Slow:
-		m.faults.Slowdowns++
+		im.faults.Slowdowns++
 	case Restart:
-		m.faults.Restarts++
+		im.faults.Restarts++
 	case Missed:
-		m.faults.Missed++
+		im.faults.Missed++
 	}
 }
 
 // Row counts an ended request.
-func (m *Impact) Row(r *metrics.Row) {
+func (im *Impact) Row(r *metrics.Row) {
 	if r.Resumed() {
-		m.faults.Resumed++
-		m.faults.RecomputedTokens += r.Loss.Tokens
+		im.faults.Resumed++
+		im.faults.RecomputedTokens += r.Loss.Tokens
 	}
 	if r.Reason == metrics.InstanceLost {
-		m.faults.Failed++
+		im.faults.Failed++
 	}
 
 	// Find the first fault that is at most impactWindowMs before the request's arrival, or later. The request counts as
 	// after the fault if the fault came before its first token. Otherwise it counts as before the fault, if the fault
 	// came within impactWindowMs of its arrival.
-	next, _ := slices.BinarySearch(m.faultTimesMs, r.ArrivalMs-impactWindowMs)
+	next, _ := slices.BinarySearch(im.faultTimesMs, r.ArrivalMs-impactWindowMs)
 	switch {
-	case next == len(m.faultTimesMs) || math.IsNaN(r.FirstMs):
-	case m.faultTimesMs[next] < r.FirstMs:
-		m.ttftsAfter = append(m.ttftsAfter, r.TTFTMs())
-	case m.faultTimesMs[next] <= r.ArrivalMs+impactWindowMs:
-		m.ttftsBefore = append(m.ttftsBefore, r.TTFTMs())
+	case next == len(im.faultTimesMs) || math.IsNaN(r.FirstMs):
+	case im.faultTimesMs[next] < r.FirstMs:
+		im.ttftsAfter = append(im.ttftsAfter, r.TTFTMs())
+	case im.faultTimesMs[next] <= r.ArrivalMs+impactWindowMs:
+		im.ttftsBefore = append(im.ttftsBefore, r.TTFTMs())
 	}
 }
 
 // Close returns the impact, or nil for a run without faults. numLate is the number of faults scheduled
 // after the run's end.
-func (m *Impact) Close(numLate int) *metrics.Faults {
-	f := m.faults
+func (im *Impact) Close(numLate int) *metrics.Faults {
+	f := im.faults
 	f.Missed += numLate
 	if f == (metrics.Faults{}) {
 		return nil
 	}
 
 	if f.Crashes+f.Hangs+f.Slowdowns+f.Restarts > 0 {
-		f.P99TTFTBeforeMs, f.P99TTFTAfterMs = p99(m.ttftsBefore), p99(m.ttftsAfter)
+		f.P99TTFTBeforeMs, f.P99TTFTAfterMs = p99(im.ttftsBefore), p99(im.ttftsAfter)
 	}
 	return &f
 }

@@ -98,8 +98,8 @@ func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 		return min(ready[i], desired[i]) <= clamped[i] &&
 			clamped[i] <= max(ready[i], desired[i])
 	}
-	isBelowFloor := ready.atLeast(b.minSizes) != ready
-	if isBelowFloor || (b.totalGPUs(ready) < b.maxGPUs && isOnTheWay(0) && isOnTheWay(1)) {
+	isBelowMin := ready.atLeast(b.minSizes) != ready
+	if isBelowMin || (b.totalGPUs(ready) < b.maxGPUs && isOnTheWay(0) && isOnTheWay(1)) {
 		return clamped
 	}
 	return ready

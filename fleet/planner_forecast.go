@@ -63,7 +63,7 @@ func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 			return poolCounts{}
 		}
 		if !isWithinLimits {
-			pool.forecastsBeyondLimits++
+			pool.numForecastsBeyondLimits++
 		}
 
 		numReady, maxStep := len(pool.ready), p.MaxThroughputScalingReplicas
@@ -80,7 +80,7 @@ func (p *dynamoPlanner) Findings() metrics.Findings {
 	limitsByJob := map[Job]string{Prefill: ttftLimit, Decode: itlLimit, Aggregated: ttftLimit + " and " + itlLimit}
 
 	for _, pool := range p.pools {
-		if n := pool.forecastsBeyondLimits; n > 0 {
+		if n := pool.numForecastsBeyondLimits; n > 0 {
 			findings.Add("no_effect",
 				"The Planner ignored its %s in %s, because it found no batch size that is fast enough. "+
 					"Like the real one, it then sized the pool for throughput alone, so a higher limit may give more instances.",
@@ -99,29 +99,29 @@ type predictor struct {
 }
 
 // updateForecast takes in a value, and returns the forecast of the predictor of that name.
-func (k *predictor) updateForecast(name string, value float64) float64 {
+func (p *predictor) updateForecast(name string, value float64) float64 {
 	const initialVar, levelNoise, trendNoise, measurementNoise, minSamples = 1000, 1, 0.1, 10, 5
-	if k.numSamples > 0 {
+	if p.numSamples > 0 {
 		// Predict the state one interval ahead.
-		k.level += k.trend
-		k.levelVar += k.covariance + k.covariance + k.trendVar + levelNoise
-		k.covariance += k.trendVar
-		k.trendVar += trendNoise
+		p.level += p.trend
+		p.levelVar += p.covariance + p.covariance + p.trendVar + levelNoise
+		p.covariance += p.trendVar
+		p.trendVar += trendNoise
 
 		// Correct the prediction with the observed value.
-		residual, residualVar := value-k.level, k.levelVar+measurementNoise
-		k.level += k.levelVar * residual / residualVar
-		k.trend += k.covariance * residual / residualVar
-		k.trendVar -= k.covariance * k.covariance / residualVar
-		k.covariance -= k.levelVar * k.covariance / residualVar
-		k.levelVar -= k.levelVar * k.levelVar / residualVar
-		k.numSamples++
+		residual, residualVar := value-p.level, p.levelVar+measurementNoise
+		p.level += p.levelVar * residual / residualVar
+		p.trend += p.covariance * residual / residualVar
+		p.trendVar -= p.covariance * p.covariance / residualVar
+		p.covariance -= p.levelVar * p.covariance / residualVar
+		p.levelVar -= p.levelVar * p.levelVar / residualVar
+		p.numSamples++
 	} else if value > 0 {
-		*k = predictor{numSamples: 1, level: value, levelVar: initialVar, trendVar: initialVar}
+		*p = predictor{numSamples: 1, level: value, levelVar: initialVar, trendVar: initialVar}
 	}
 
-	if name == "constant" || k.numSamples < minSamples {
+	if name == "constant" || p.numSamples < minSamples {
 		return value
 	}
-	return max(k.level+k.trend, 0)
+	return max(p.level+p.trend, 0)
 }

@@ -21,7 +21,7 @@ type plannedPool struct {
 	// Of the recent passes: the new tokens of a prompt, the context of a decode, and all new prompt tokens.
 	promptTokens, decodeContext, passPrefillTokens movingMean
 
-	forecastsBeyondLimits int // for which no batch met the latency limits
+	numForecastsBeyondLimits int // for which no batch met the latency limits
 }
 
 // movingMean is the mean of the last 64 values (max_num_fpm_samples), from the first positive one on.
@@ -70,8 +70,8 @@ func (p *plannedPool) proposeForLoad() int {
 
 // scalingThresholds bound the queued tokens of a prefill instance, in some unit, or the KV usage of any other.
 type scalingThresholds struct {
-	up, down, unit           float64
-	growsAtUp, shrinksAtDown bool
+	up, down, unit                 float64
+	upIsInclusive, downIsInclusive bool
 }
 
 func (s *Planner) thresholds(pool *PoolInfo) (scalingThresholds, error) {
@@ -100,9 +100,9 @@ func (s *Planner) thresholds(pool *PoolInfo) (scalingThresholds, error) {
 			Remedy("Set %s or %s.", usererr.Key("latency.model_name"), usererr.Key("engine.max_model_len"))
 		return scalingThresholds{}, invalid.Setting("optimization_target", target, needs)
 	case target == "latency":
-		return scalingThresholds{up: 0.1, down: 0, unit: context, growsAtUp: true, shrinksAtDown: true}, nil
+		return scalingThresholds{up: 0.1, down: 0, unit: context, upIsInclusive: true, downIsInclusive: true}, nil
 	}
-	return scalingThresholds{up: 1, down: 0.1, unit: context, growsAtUp: true}, nil
+	return scalingThresholds{up: 1, down: 0.1, unit: context, upIsInclusive: true}, nil
 }
 
 // userThresholds validates and returns the thresholds that the user sets for the optimization target "load".
@@ -121,11 +121,11 @@ func userThresholds[N int | float64](upKey, downKey string, up, down *N, divisor
 
 	p.Check(*up > *down, upKey, *up, fmt.Sprintf("above %v, the value of %s", *down, downKey))
 	return scalingThresholds{
-		up:            float64(*up) / divisor,
-		down:          float64(*down) / divisor,
-		unit:          1,
-		growsAtUp:     true,
-		shrinksAtDown: true,
+		up:              float64(*up) / divisor,
+		down:            float64(*down) / divisor,
+		unit:            1,
+		upIsInclusive:   true,
+		downIsInclusive: true,
 	}, p.Err()
 }
 
@@ -142,8 +142,8 @@ func (p *plannedPool) proposeForThresholds() int {
 	n := len(p.ready)
 	smallerSize := max(n-1, p.minSize)
 	grows, shrinks :=
-		peak > t.up || (t.growsAtUp && peak == t.up),
-		peak < t.down || (t.shrinksAtDown && peak == t.down)
+		peak > t.up || (t.upIsInclusive && peak == t.up),
+		peak < t.down || (t.downIsInclusive && peak == t.down)
 	switch {
 	case grows:
 		return n + 1

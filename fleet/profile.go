@@ -47,13 +47,13 @@ func (p *Profile) passMs(pass latency.Pass, busyRanks int) float64 {
 
 // prefillPass returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context
 // that precedes it.
-func (p *Profile) prefillPass(n, tokens, before int64) latency.Pass {
-	return withPrompts(p.emptyPass(), n, tokens, before)
+func (p *Profile) prefillPass(n, chunkTokens, priorTokens int64) latency.Pass {
+	return withPrompts(p.emptyPass(), n, chunkTokens, priorTokens)
 }
 
 // withPrompts adds such chunks to a pass that has none.
-func withPrompts(pass latency.Pass, n, tokens, before int64) latency.Pass {
-	pass.AddPrefill(tokens, before)
+func withPrompts(pass latency.Pass, n, chunkTokens, priorTokens int64) latency.Pass {
+	pass.AddPrefill(chunkTokens, priorTokens)
 	for _, sum := range []*int64{
 		&pass.PrefillSeqs, &pass.PrefillNew, &pass.PrefillBefore,
 		&pass.PrefillPairs, &pass.WindowPairs, &pass.WindowPrefill,

@@ -112,17 +112,17 @@ func newSLO(s Setup) (Policy, error) {
 
 // desiredSize is the policy's rule. It collects the window's requests as evidence, learns from that once there is
 // enough, and returns the size that the demand and the recent bursts need.
-func (o *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
-	p, evidence := &s.Pools[0], &o.evidence
-	o.recordLoad(s)
-	if !o.trackBacklog(s) { // the latencies still show an earlier backlog
-		o.dropEvidence(s.AtMs)
+func (sp *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
+	pool, evidence := &s.Pools[0], &sp.evidence
+	sp.recordLoad(s)
+	if !sp.trackBacklog(s) { // the latencies still show an earlier backlog
+		sp.dropEvidence(s.AtMs)
 	}
 
 	for i := range s.Traffic.Completed {
 		c := &s.Traffic.Completed[i]
-		if factor, spanMs := o.slack(c); c.ArrivalMs >= o.backlogEndMs { // skip requests that arrived during a backlog
-			load := o.meanLoad(c.ArrivalMs, c.ArrivalMs+spanMs)
+		if factor, spanMs := sp.slack(c); c.ArrivalMs >= sp.backlogEndMs { // skip requests that arrived during a backlog
+			load := sp.meanLoad(c.ArrivalMs, c.ArrivalMs+spanMs)
 			evidence.safeLoads = append(evidence.safeLoads, loadForWaitFactor(load, factor))
 			evidence.loadSum += load
 			if factor < 1 {
@@ -135,20 +135,20 @@ func (o *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
 	// target is missed if the misses exceed the tail by a standard error. The safe load is the one that the
 	// percentile's share of the requests tolerate, hence the low percentile of their safe loads.
 	n := float64(len(evidence.safeLoads))
-	tail := n * (100 - o.Percentile) / 100
+	tail := n * (100 - sp.Percentile) / 100
 	overdue := n >= 5 && s.AtMs-evidence.fromMs >= 120_000
 	if tail >= 10 || overdue {
 		missed := float64(evidence.numMissed) > tail+math.Sqrt(tail)
-		o.learnLimit(s, evidence.loadSum/n, percentile(evidence.safeLoads, 100-o.Percentile), missed)
-		o.dropEvidence(s.AtMs)
+		sp.learnLimit(s, evidence.loadSum/n, percentile(evidence.safeLoads, 100-sp.Percentile), missed)
+		sp.dropEvidence(s.AtMs)
 	}
 
-	neededSize := o.sizeForDemand(&o.Setup, p, currentSize)
-	return max(neededSize, o.bursts.updateFloor(s, neededSize, currentSize))
+	neededSize := sp.sizeForDemand(&sp.Setup, pool, currentSize)
+	return max(neededSize, sp.bursts.updateFloor(s, neededSize, currentSize))
 }
 
-func (o *sloPolicy) dropEvidence(nowMs float64) {
-	e := &o.evidence
+func (sp *sloPolicy) dropEvidence(nowMs float64) {
+	e := &sp.evidence
 	e.fromMs = nowMs
 	e.loadSum = 0
 	e.safeLoads = e.safeLoads[:0]
@@ -159,10 +159,10 @@ func (o *sloPolicy) dropEvidence(nowMs float64) {
 // missed one. Goals that no size of this pool would meet are ignored, and the factor is infinite if none is left.
 // spanMs is the time from the arrival until the tightest goal was decided. Only the load in that time matters, since a
 // long output may end in a much larger pool than the request waited in.
-func (o *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
+func (sp *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 	factor, spanMs = math.Inf(1), c.E2EMs
-	for i := range o.goals {
-		goal := &o.goals[i]
+	for i := range sp.goals {
+		goal := &sp.goals[i]
 		latencyMs, poolDelayMs, otherDelayMs := goal.split(c)
 		idleMs := latencyMs - poolDelayMs - otherDelayMs
 		if math.IsNaN(idleMs) {
@@ -177,7 +177,7 @@ func (o *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 		}
 
 		// split returned the prefill delay first and the decode delay second. Make poolDelayMs the delay of this pool.
-		switch o.Pool.Job {
+		switch sp.Pool.Job {
 		case Aggregated:
 			poolDelayMs, otherDelayMs = poolDelayMs+otherDelayMs, 0
 		case Decode:
@@ -187,7 +187,7 @@ func (o *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 		// budgetMs is the delay that the request can bear. Under P/D disaggregation each pool may use half of it, plus
 		// what the other pool leaves of its half. If the other pool alone exceeds the budget, this pool cannot save the
 		// request.
-		budgetMs := float64((goal.boundMs - idleMs) * (1 - o.Headroom))
+		budgetMs := float64((goal.boundMs - idleMs) * (1 - sp.Headroom))
 		if f := max(budgetMs-otherDelayMs, budgetMs/2) / poolDelayMs; poolDelayMs > 0 &&
 			otherDelayMs <= budgetMs && f < factor {
 			factor, spanMs = f, c.E2EMs
@@ -200,20 +200,20 @@ func (o *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 }
 
 // recordLoad adds the window to the history of the load.
-func (o *sloPolicy) recordLoad(s *Snapshot) {
-	last := o.loadHistory[len(o.loadHistory)-1]
-	o.loadHistory = append(o.loadHistory, loadIntegral{
+func (sp *sloPolicy) recordLoad(s *Snapshot) {
+	last := sp.loadHistory[len(sp.loadHistory)-1]
+	sp.loadHistory = append(sp.loadHistory, loadIntegral{
 		s.AtMs,
 		last.loadMs + float64(s.Pools[0].demandPerReady()*s.WindowMs),
 	})
-	for len(o.loadHistory) > 2 && o.loadHistory[0].atMs < s.AtMs-lookbackMs {
-		o.loadHistory = o.loadHistory[1:]
+	for len(sp.loadHistory) > 2 && sp.loadHistory[0].atMs < s.AtMs-lookbackMs {
+		sp.loadHistory = sp.loadHistory[1:]
 	}
 }
 
 // meanLoad returns the mean load of the windows that overlap a period.
-func (o *sloPolicy) meanLoad(fromMs, toMs float64) float64 {
-	h := o.loadHistory
+func (sp *sloPolicy) meanLoad(fromMs, toMs float64) float64 {
+	h := sp.loadHistory
 	// end returns the index of the entry that ends the window around a time. A time outside the history gets the first
 	// or the last window.
 	end := func(ms float64) int {
@@ -224,9 +224,9 @@ func (o *sloPolicy) meanLoad(fromMs, toMs float64) float64 {
 }
 
 // Findings implements [Reporter].
-func (o *sloPolicy) Findings() (findings metrics.Findings) {
-	for _, g := range o.goals {
-		if fraction := float64(g.numUnreachable) / float64(g.numRequests); 100*fraction > 100-o.Percentile {
+func (sp *sloPolicy) Findings() (findings metrics.Findings) {
+	for _, g := range sp.goals {
+		if fraction := float64(g.numUnreachable) / float64(g.numRequests); 100*fraction > 100-sp.Percentile {
 			findings.Add("target_out_of_reach",
 				"No number of instances reaches %s ≤ %s ms, because %s of the requests take longer on an idle instance (%s ms on average): relax the SLO, or use faster instances.",
 				g.name,

@@ -52,8 +52,8 @@ func tripOf(ctx context.Context) *Trip {
 // beginAttempt resets t for a new attempt.
 func (t *Trip) beginAttempt() {
 	t.connReused.Store(false)
-	for _, m := range []*atomicTime{&t.connectedAt, &t.writtenAt, &t.firstByteAt} {
-		m.set(math.NaN())
+	for _, timestamp := range []*atomicTime{&t.connectedAt, &t.writtenAt, &t.firstByteAt} {
+		timestamp.set(math.NaN())
 	}
 }
 

@@ -15,12 +15,12 @@ type Directory struct {
 	scratch         []int32
 	nodesAfterSweep int
 	onChange        func(Change)
-	// tails is a shortcut to recently added nodes, by the hash of their last block. A request stores its output block
+	// recentNodes is a shortcut to recently added nodes, by the hash of their last block. A request stores its output block
 	// by block, each with its own time and thus in its own node. Without tails, each store would walk all those nodes.
-	tails [tailSlots]int32
+	recentNodes [numRecentSlots]int32
 }
 
-const tailSlots = 4093 // a prime
+const numRecentSlots = 4093 // a prime
 
 // Visibility sets how long other instances see a block.
 type Visibility struct {
@@ -112,8 +112,8 @@ func (d *Directory) Store(instance int32, hashes []uint64, from, to int32, atMs 
 // Use records a lookup at atMs. The first hits blocks of hashes were on the device, which renews
 // their entries. The first found blocks were on the device or in host memory, which marks their
 // host copies as recently used. Blocks whose pass is still running are not renewed.
-func (d *Directory) Use(instance int32, hashes []uint64, hits, found int32, atMs float64) {
-	for _, n := range d.coverRange(hashes, 0, hits, false) {
+func (d *Directory) Use(instance int32, hashes []uint64, deviceBlocks, localBlocks int32, atMs float64) {
+	for _, n := range d.coverRange(hashes, 0, deviceBlocks, false) {
 		if e := d.findEntry(n, instance); e != noIndex && d.entries[e].data.onDevice {
 			state := &d.entries[e].data
 			state.publishedMs = atMs
@@ -129,7 +129,7 @@ func (d *Directory) Use(instance int32, hashes []uint64, hits, found int32, atMs
 		}
 	}
 
-	d.touchPrefix(instance, hashes, found)
+	d.touchPrefix(instance, hashes, localBlocks)
 }
 
 // Evict records that an instance evicted its last device copy of blocks [lo, hi) of hashes at atMs.
@@ -238,7 +238,7 @@ func (d *Directory) coverRange(hashes []uint64, from, to int32, create bool) []i
 			}
 		case create:
 			child = d.addNode(parent, hashes, block, end)
-			*d.tailSlot(hashes, end) = child
+			*d.recentSlot(hashes, end) = child
 		default:
 			d.scratch = nodes
 			return nodes
@@ -254,9 +254,9 @@ func (d *Directory) coverRange(hashes []uint64, from, to int32, create bool) []i
 	return nodes
 }
 
-// tailSlot returns the place in tails for a node that ends after the given number of blocks. Collisions overwrite it.
-func (d *Directory) tailSlot(hashes []uint64, blocks int32) *int32 {
-	return &d.tails[d.hashAt(hashes, blocks-1)%tailSlots]
+// recentSlot returns the place in tails for a node that ends after the given number of blocks. Collisions overwrite it.
+func (d *Directory) recentSlot(hashes []uint64, blocks int32) *int32 {
+	return &d.recentNodes[d.hashAt(hashes, blocks-1)%numRecentSlots]
 }
 
 // walkStart returns the node from which a walk to the given block can start. That is the node that ends there, if the
@@ -266,7 +266,7 @@ func (d *Directory) walkStart(hashes []uint64, blocks int32) int32 {
 		return rootNode
 	}
 
-	n := *d.tailSlot(hashes, blocks)
+	n := *d.recentSlot(hashes, blocks)
 	nd := &d.nodes[n]
 	isLastBlock := nd.hi == blocks && nd.len() == 1 && nd.numChildren == 0
 	// The same backing array means the same request, so no hashes need to be compared.

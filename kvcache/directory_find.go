@@ -187,8 +187,8 @@ func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best
 }
 
 // rangesHeldBy counts the leading ranges that the meta store lists for an owner, up to one in the finder's host memory.
-func (d *Directory) rangesHeldBy(pieces []nodeRange, owner int32, f *Finder, atMs float64) int {
-	for i, part := range pieces {
+func (d *Directory) rangesHeldBy(ranges []nodeRange, owner int32, f *Finder, atMs float64) int {
+	for i, part := range ranges {
 		e := d.findEntry(part.node, owner)
 		if e == noIndex ||
 			!d.isVisible(&d.entries[e].data, atMs) ||
@@ -196,7 +196,7 @@ func (d *Directory) rangesHeldBy(pieces []nodeRange, owner int32, f *Finder, atM
 			return i
 		}
 	}
-	return len(pieces)
+	return len(ranges)
 }
 
 // Holds counts the leading blocks among [from, to) of hashes that an instance really holds, either

@@ -6,15 +6,15 @@ package kvcache
 
 // Resume records that an instance has stored the windows and states at the end of the first blocks of hashes. In host
 // memory they take the room of size blocks, and are evicted together with the last block of that prefix.
-func (d *Directory) Resume(instance int32, hashes []uint64, blocks, size int32, atMs float64) {
-	d.addResumePoint(instance, hashes, blocks, size, atMs)
+func (d *Directory) Resume(instance int32, hashes []uint64, prefixBlocks, stateBlocks int32, atMs float64) {
+	d.addResumePoint(instance, hashes, prefixBlocks, stateBlocks, atMs)
 }
 
 // addResumePoint is [Directory.Resume]. It returns the blocks of room that it took in host memory.
-func (d *Directory) addResumePoint(instance int32, hashes []uint64, blocks, size int32, atMs float64) (added int32) {
+func (d *Directory) addResumePoint(instance int32, hashes []uint64, prefixBlocks, stateBlocks int32, atMs float64) (added int32) {
 	// lastBlockState returns the instance's state for the last of the blocks, or a blank one if it has none.
 	lastBlockState := func() *instanceState {
-		if nodes := d.coverRange(hashes, blocks-1, blocks, false); len(nodes) > 0 {
+		if nodes := d.coverRange(hashes, prefixBlocks-1, prefixBlocks, false); len(nodes) > 0 {
 			if e := d.findEntry(nodes[0], instance); e != noIndex {
 				return &d.entries[e].data
 			}
@@ -25,15 +25,15 @@ func (d *Directory) addResumePoint(instance int32, hashes []uint64, blocks, size
 	// Make room if the block is in host memory, but its windows and states are not yet.
 	host := &d.hosts[instance]
 	if state := lastBlockState(); state.onHost && state.stateBlocks == 0 {
-		d.evictFromHost(instance, int32(max(0, host.usedBlocks+int64(size)-host.maxBlocks)), atMs)
+		d.evictFromHost(instance, int32(max(0, host.usedBlocks+int64(stateBlocks)-host.maxBlocks)), atMs)
 	}
 
 	// Look again, because the eviction may have moved or dropped the entry.
 	state := lastBlockState()
-	if state.onHost && state.stateBlocks == 0 && host.usedBlocks+int64(size) <= host.maxBlocks {
-		state.stateBlocks = size
-		host.usedBlocks += int64(size)
-		added = size
+	if state.onHost && state.stateBlocks == 0 && host.usedBlocks+int64(stateBlocks) <= host.maxBlocks {
+		state.stateBlocks = stateBlocks
+		host.usedBlocks += int64(stateBlocks)
+		added = stateBlocks
 	}
 	state.deviceHasStates = state.onDevice
 	return added

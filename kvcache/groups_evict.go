@@ -71,26 +71,26 @@ func (g *Groups) newMark() int32 {
 
 // queueForEviction puts the newest n items of a queue into the pool's eviction order.
 func (g *Groups) queueForEviction(queue uint32, n int) {
-	p := g.pool
+	pool := g.pool
 	e := g.pool.evictionQueue.newest
 	if queue == deprioritizedQueue {
-		e = p.evictionQueue.oldest
+		e = pool.evictionQueue.oldest
 	}
 
 	switch {
 	case n == 0:
-	case e != noIndex && p.entries[e].node == resumeNode && p.entries[e].data.lease == queue:
+	case e != noIndex && pool.entries[e].node == resumeNode && pool.entries[e].data.lease == queue:
 		// The entry at that end of the order stands for this queue already.
-		p.entries[e].data.numBlocks += int32(n)
+		pool.entries[e].data.numBlocks += int32(n)
 	case queue == deprioritizedQueue:
-		p.pushOldest(&p.evictionQueue, p.newEntry(resumeNode, blockCopy{lease: queue, numBlocks: int32(n)}))
+		pool.pushOldest(&pool.evictionQueue, pool.newEntry(resumeNode, blockCopy{lease: queue, numBlocks: int32(n)}))
 	default:
-		p.pushNewest(&p.evictionQueue, p.newEntry(resumeNode, blockCopy{lease: queue, numBlocks: int32(n)}))
+		pool.pushNewest(&pool.evictionQueue, pool.newEntry(resumeNode, blockCopy{lease: queue, numBlocks: int32(n)}))
 	}
 
 	// A copy has at most one valid item. So once the queue is over twice as long as there are copies, most items are
 	// stale.
-	if q := &g.evictableQueues[queue]; len(q.copies)-q.head > 2*len(g.resumeCache.refs)+len(p.entries)/2 {
+	if q := &g.evictableQueues[queue]; len(q.copies)-q.head > 2*len(g.resumeCache.refs)+len(pool.entries)/2 {
 		g.compactQueue(queue)
 	}
 }

@@ -222,8 +222,8 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 		from = max(from, first)
 	}
 
-	for _, s := range row.heldRanges {
-		for i := max(s.lo, from); i < min(s.hi, upTo); i++ {
+	for _, heldRange := range row.heldRanges {
+		for i := max(heldRange.lo, from); i < min(heldRange.hi, upTo); i++ {
 			atPoint := slices.ContainsFunc(points[:], func(p entryRange) bool {
 				return p.lo <= i && i < p.hi
 			})

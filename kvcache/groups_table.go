@@ -41,13 +41,13 @@ type entryRange struct{ lo, hi int }
 // Open prepares t, which holds nothing, for a request. With caching, hashes must cover all tokens that the request can
 // reach. public counts the leading hashes that routers and cache tiers may learn of, and prompt the tokens of the
 // prompt. grows means that others may look up what the request generates.
-func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool) {
+func (g *Groups) Open(t *Table, hashes []uint64, numPublicHashes, promptTokens int, sharesOutput bool) {
 	*t = Table{
 		hashes:          hashes,
-		numPublicHashes: public,
+		numPublicHashes: numPublicHashes,
 		prefixHashes:    t.prefixHashes[:0],
-		promptTokens:    prompt,
-		sharesOutput:    grows,
+		promptTokens:    promptTokens,
+		sharesOutput:    sharesOutput,
 		rows:            t.rows,
 	}
 	if t.rows == nil {
@@ -55,7 +55,7 @@ func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool)
 	}
 
 	for i := range t.rows {
-		t.rows[i].lease = Lease{Grows: grows}
+		t.rows[i].lease = Lease{Grows: sharesOutput}
 		if g.specs[i].isFullAttention && g.pool.caching {
 			t.rows[i].lease.Words = g.groupHashes(t, i)
 		}
@@ -127,20 +127,20 @@ func (t *Table) hashPrefixes(n int) {
 	}
 
 	t.prefixHashes = slices.Grow(t.prefixHashes, n-numFilled)[:n]
-	keys := t.prefixHashes[numFilled:]
+	newHashes := t.prefixHashes[numFilled:]
 	for i, blockHash := range t.hashes[numFilled:n] {
 		h = (h ^ blockHash) * 0xD6E8FEB86659FD93
 		h ^= h >> 29
-		keys[i] = h
+		newHashes[i] = h
 	}
 }
 
 // startAtHit resets the row for a request whose hit has the given number of entries. The row holds no block yet.
-func (r *tableRow) startAtHit(length int) {
+func (r *tableRow) startAtHit(numEntries int) {
 	r.keepStorage()
 	*r = tableRow{
-		numEntries:     length,
-		nextToRegister: length,
+		numEntries:     numEntries,
+		nextToRegister: numEntries,
 		lease:          r.lease,
 		heldRanges:     r.heldRanges[:0],
 		cachedEntries:  r.cachedStorage[:0],

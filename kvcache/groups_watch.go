@@ -70,7 +70,7 @@ func (g *Groups) noteBlocks(spec *groupSpec, t *Table, lo, hi int) {
 
 // noteResumable notes that entry i of a window or state is cached as a set. resumes says that the entry is the last one
 // that a resume point needs, so that the point can be reported.
-func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resumes bool) {
+func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, endsPoint bool) {
 	spec := &g.specs[specIndex]
 	w := &g.watcher
 	end := int32((i + 1) * spec.hashesPerBlock)
@@ -81,7 +81,7 @@ func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resume
 		w.blocksBySet = append(w.blocksBySet,
 			make([]watchedBlock, len(g.resumeCache.sets)-len(w.blocksBySet))...)
 		w.blocksBySet[set] = watchedBlock{t.hashes[:t.numPublicHashes], end - int32(spec.hashesPerBlock), end}
-	case resumes:
+	case endsPoint:
 		w.news = append(w.news, News{end - 1, end, true})
 	}
 }

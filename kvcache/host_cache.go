@@ -99,7 +99,7 @@ func (d *Directory) copyToHost(instance, n int32, atMs float64) (copiedNode int3
 
 // Put is [Directory.Keep] for blocks that need not be on the device; those that are not get published. added counts the
 // blocks that were new to the host memory. again counts those among them that had been evicted, but were still listed.
-func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs float64) (added, again int32) {
+func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs float64) (added, readded int32) {
 	for to > from {
 		nodes := d.coverRange(hashes, from, to, true)
 		n := nodes[len(nodes)-1]
@@ -110,7 +110,7 @@ func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs fl
 		if copiedNode != noIndex && !before.onHost {
 			added += d.nodes[copiedNode].len()
 			if d.isVisible(&before, atMs) {
-				again += d.nodes[copiedNode].len()
+				readded += d.nodes[copiedNode].len()
 			}
 		}
 
@@ -133,7 +133,7 @@ func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs fl
 			d.dropEntry(n, d.findEntry(n, instance))
 		}
 	}
-	return added, again
+	return added, readded
 }
 
 // touchPrefix marks the host copies among the first n blocks of hashes as used, last block first.
@@ -157,20 +157,20 @@ func (d *Directory) touchEntry(host *hostCache, e int32) {
 	d.pushNewest(&host.lru, e)
 }
 
-// evictFromHost evicts up to n unpinned blocks from an instance's host memory, least recently used
+// evictFromHost evicts up to toEvict unpinned blocks from an instance's host memory, least recently used
 // first.
-func (d *Directory) evictFromHost(instance, n int32, atMs float64) {
+func (d *Directory) evictFromHost(instance, toEvict int32, atMs float64) {
 	host := &d.hosts[instance]
-	for e := host.lru.oldest; e != noIndex && n > 0; {
+	for e := host.lru.oldest; e != noIndex && toEvict > 0; {
 		next := d.entries[e].newer
 		if d.entries[e].data.pins == 0 {
 			nd := d.entries[e].node
 			stateBlocks := d.entries[e].data.stateBlocks // windows and states leave with the node's last block
-			if maxEvicted := max(1, n-stateBlocks); d.nodes[nd].len() > maxEvicted {
+			if maxEvicted := max(1, toEvict-stateBlocks); d.nodes[nd].len() > maxEvicted {
 				d.splitNode(nd, d.nodes[nd].hi-maxEvicted) // evict only the end of the run, which stays node nd with entry e
 			}
 
-			n -= d.nodes[nd].len() + stateBlocks
+			toEvict -= d.nodes[nd].len() + stateBlocks
 			host.usedBlocks -= int64(d.nodes[nd].len() + stateBlocks)
 			d.removeFromLRU(&host.lru, e)
 			d.entries[e].data.onHost = false

@@ -125,8 +125,8 @@ func (p *Pool) Match(hashes []uint64, limit int32) Hit {
 	}
 
 	p.evictDeferred()
-	if matched := int32(len(hashes)); limit > matched {
-		limit = matched
+	if numHashes := int32(len(hashes)); limit > numHashes {
+		limit = numHashes
 	}
 
 	growing := false
@@ -259,18 +259,18 @@ func (p *Pool) Register(l *Lease, upTo int32) {
 
 // Release frees the blocks of l, whose number is held, last block first. Blocks [0, full) stay until they are evicted.
 // Unregistered blocks among them occupy space but cannot be hit (vLLM BlockPool.free_blocks).
-func (p *Pool) Release(l *Lease, held, full int32) {
+func (p *Pool) Release(l *Lease, heldBlocks, fullBlocks int32) {
 	if !p.caching {
-		p.active -= held
+		p.active -= heldBlocks
 		return
 	}
 
 	p.evictDeferred()
-	full = max(full, l.registeredBlocks)
-	p.active -= held - full // blocks that are not full are free at once
+	fullBlocks = max(fullBlocks, l.registeredBlocks)
+	p.active -= heldBlocks - fullBlocks // blocks that are not full are free at once
 
 	// Full blocks that are not registered wait for eviction as a copy without a node.
-	if n := full - l.registeredBlocks; n > 0 {
+	if n := fullBlocks - l.registeredBlocks; n > 0 {
 		p.activate(-n)
 		p.pushNewest(&p.evictionQueue, p.newEntry(noIndex, blockCopy{numBlocks: n}))
 	}

@@ -6,9 +6,9 @@ package kvcache
 
 // AddWindows gives an empty tree a [Side] pool of the given size for layers that look back over
 // window tokens. Every new page then takes a page of that pool too.
-func (t *Radix) AddWindows(window, tokens int) {
-	tokens = t.Down(tokens)
-	t.sidePool = &Side{windowTokens: window, size: tokens, free: tokens}
+func (t *Radix) AddWindows(windowTokens, poolTokens int) {
+	poolTokens = t.Down(poolTokens)
+	t.sidePool = &Side{windowTokens: windowTokens, size: poolTokens, free: poolTokens}
 	t.hasWindows = true
 }
 
@@ -46,10 +46,10 @@ func (t *Radix) HoldStates(c *Claim, n int) bool {
 // insertSideData gives the nodes of an insert their data in the [Side] pool. The insert has extended the path of c
 // beyond position shared, and its first new page is at firstNew. With windows, each node takes over the claim's window
 // tokens. With states, the last node takes one of the claim's states. A node that already has its side data keeps it.
-func (t *Radix) insertSideData(c *Claim, shared, firstNew int) {
+func (t *Radix) insertSideData(c *Claim, oldEnd, firstNew int) {
 	switch tip := c.tip; {
 	case t.hasWindows:
-		t.insertWindows(c, shared, firstNew)
+		t.insertWindows(c, oldEnd, firstNew)
 	case tip != &t.root && !tip.side.isPresent:
 		c.side.numStates--
 		t.sidePool.allocateData(tip, t.clock)
@@ -65,8 +65,8 @@ func (t *Radix) insertSideData(c *Claim, shared, firstNew int) {
 //
 // split returns the upper part, with the earlier tokens. SGLang counts the insert as a hit (for LFU and SLRU) only on
 // the lowest part, so each upper part gives one hit back.
-func (t *Radix) insertWindows(c *Claim, shared, firstNew int) {
-	from := max(shared, c.side.retiredTokens)
+func (t *Radix) insertWindows(c *Claim, oldEnd, firstNew int) {
+	from := max(oldEnd, c.side.retiredTokens)
 	now := t.clock
 	for n := c.tip; n.to > from; n = n.parent {
 		if n.side.isPresent {

@@ -43,12 +43,12 @@ func (s *Stores) Blocks(store int32) (used, size int64) {
 
 // Write adds blocks [from, to) of hashes to a store, or marks them as used. added counts the blocks that were not
 // there, and again counts those among them that the store had evicted before.
-func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, again int32) {
+func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, readded int32) {
 	d := s.dir
 	before := d.hosts[store].usedBlocks
-	added, again = d.Put(store, hashes, from, to, 0)
+	added, readded = d.Put(store, hashes, from, to, 0)
 	s.storedBlocks += d.hosts[store].usedBlocks - before
-	s.listedBlocks += int64(added - again)
+	s.listedBlocks += int64(added - readded)
 
 	// Packed hashes cannot be trimmed. Point the path at these, so that the arrays of earlier turns can be collected.
 	if d.packed {
@@ -61,7 +61,7 @@ func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, aga
 	}
 
 	s.forgetEvicted()
-	return added, again
+	return added, readded
 }
 
 // Fill adds those of the first n blocks of hashes that a store lacks, and renews none. It returns their number.
@@ -111,9 +111,9 @@ func (s *Stores) forgetEvicted() {
 }
 
 // Resume is [Directory.Resume] for a store. It returns the blocks of room that the windows and states took.
-func (s *Stores) Resume(store int32, hashes []uint64, blocks, size int32) (added int32) {
+func (s *Stores) Resume(store int32, hashes []uint64, prefixBlocks, stateBlocks int32) (added int32) {
 	before := s.dir.hosts[store].usedBlocks
-	added = s.dir.addResumePoint(store, hashes, blocks, size, 0)
+	added = s.dir.addResumePoint(store, hashes, prefixBlocks, stateBlocks, 0)
 	s.storedBlocks += s.dir.hosts[store].usedBlocks - before
 	return added
 }

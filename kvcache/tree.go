@@ -178,10 +178,10 @@ func (t *prefixTree[E]) split(n, m int32, onDuplicate func(high, low int32)) int
 // turn, and every later turn would visit them all.
 func (t *prefixTree[E]) mergeWithParent(n int32) {
 	high := &t.nodes[n]
-	p := high.parent
-	low := t.nodes[p]
+	parent := high.parent
+	low := t.nodes[parent]
 	t.removeChild(n)
-	t.replaceChild(p, n)
+	t.replaceChild(parent, n)
 
 	high.parent = low.parent
 	high.lo = low.lo
@@ -193,8 +193,8 @@ func (t *prefixTree[E]) mergeWithParent(n int32) {
 	for e := low.firstEntry; e != noIndex; e = t.entries[e].next {
 		t.freeEntry(e)
 	}
-	t.nodes[p] = node{firstEntry: noIndex}
-	t.freeNodes = append(t.freeNodes, p)
+	t.nodes[parent] = node{firstEntry: noIndex}
+	t.freeNodes = append(t.freeNodes, parent)
 }
 
 // concatHashes returns a followed by b, without a copy if they are neighbours in one array.

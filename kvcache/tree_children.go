@@ -87,22 +87,22 @@ func (t *prefixTree[E]) slotOf(n int32) uint32 {
 	return i
 }
 
-func (k *childTable) put(s childSlot) {
-	mask := uint32(len(k.slots) - 1)
+func (t *childTable) put(s childSlot) {
+	mask := uint32(len(t.slots) - 1)
 	i := s.hash & mask
-	for k.slots[i].node != 0 {
+	for t.slots[i].node != 0 {
 		i = (i + 1) & mask
 	}
-	k.slots[i] = s
+	t.slots[i] = s
 }
 
 // grow doubles the table.
-func (k *childTable) grow() {
-	old := k.slots
-	k.slots = make([]childSlot, 2*len(old))
+func (t *childTable) grow() {
+	old := t.slots
+	t.slots = make([]childSlot, 2*len(old))
 	for _, s := range old {
 		if s.node != 0 {
-			k.put(s)
+			t.put(s)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (p *Pass) AddPrefill(n, before int64) {
 }
 
 // causalPairs counts the causal (query, key) pairs of n new tokens at position before.
-func causalPairs(n, before int64) int64 { return n*before + n*(n+1)/2 }
+func causalPairs(n, start int64) int64 { return n*start + n*(n+1)/2 }
 
 // meanNewTokens returns the mean new tokens per prefill chunk as AISimulate 0.13 computes it: mean end
 // position minus mean start position, each rounded down. It is 0 without prefill.

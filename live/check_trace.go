@@ -97,9 +97,9 @@ func (r *Replay) checkRefusedCalls() error {
 	}
 
 	certainCalls := traceScan{
-		refusalByID:     map[string]*force.Refusal{},
-		onlyGrammarByID: r.scan.onlyGrammarByID,
-		numCalls:        r.scan.numCalls,
+		refusalByID:           map[string]*force.Refusal{},
+		refusedOnlyForGrammar: r.scan.refusedOnlyForGrammar,
+		numCalls:              r.scan.numCalls,
 	}
 	for _, id := range r.scan.refusedIDs {
 		if certain(id) {
@@ -113,10 +113,10 @@ func (r *Replay) checkRefusedCalls() error {
 }
 
 // addRefusal records that a call cannot be sent as recorded.
-func (f *traceScan) addRefusal(id string, r *force.Refusal) {
-	f.refusalByID[id], f.refusedIDs = r, append(f.refusedIDs, id)
-	if len(f.firstRefusals) < maxListed {
-		f.firstRefusals = append(f.firstRefusals, r)
+func (s *traceScan) addRefusal(id string, refusal *force.Refusal) {
+	s.refusalByID[id], s.refusedIDs = refusal, append(s.refusedIDs, id)
+	if len(s.firstRefusals) < maxListed {
+		s.firstRefusals = append(s.firstRefusals, refusal)
 	}
 }
 
@@ -147,21 +147,21 @@ func (r *Replay) probeVocabulary(ctx context.Context, servers []*probe.Capabilit
 
 // traceScan holds the results of checking a trace before anything is sent. Some of them lead to [metrics.Findings].
 type traceScan struct {
-	refusalByID         map[string]*force.Refusal
-	onlyGrammarByID     map[string]bool // the call is refused only for its output constraint
-	refusedIDs          []string        // in trace order
-	firstRefusals       []error         // the first maxListed refusals
-	unknownParams       map[string]bool // sampling parameters that Reprise does not know
-	models              map[string]bool // models named by calls
-	tools               map[string]bool // by name
-	maxTokenID          int64
-	numSyntheticPrompts int             // calls with synthetic prompt ids
-	numCalls            int             // calls to send
-	numLengthOnly       int             // calls forced by length only, because they lack ids
-	sampling            force.Sampling  // one example value of each sampling parameter, to try on the servers
-	numWithoutLimit     int             // calls without a recorded limit on their output
-	samples             []*promptSample // prompts with which to check the tokenizer
-	tokenizerErr        error           // a mismatch of the tokenizers, if any
+	refusalByID           map[string]*force.Refusal
+	refusedOnlyForGrammar map[string]bool // the call is refused only for its output constraint
+	refusedIDs            []string        // in trace order
+	firstRefusals         []error         // the first maxListed refusals
+	unknownParams         map[string]bool // sampling parameters that Reprise does not know
+	models                map[string]bool // models named by calls
+	tools                 map[string]bool // by name
+	maxTokenID            int64
+	numSyntheticPrompts   int             // calls with synthetic prompt ids
+	numCalls              int             // calls to send
+	numLengthOnly         int             // calls forced by length only, because they lack ids
+	sampling              force.Sampling  // one example value of each sampling parameter, to try on the servers
+	numWithoutLimit       int             // calls without a recorded limit on their output
+	samples               []*promptSample // prompts with which to check the tokenizer
+	tokenizerErr          error           // a mismatch of the tokenizers, if any
 
 	taskByFirstBlock map[token.Key]string // first prompt block → task id
 	numIsolatedTasks int                  // tasks that begin like an earlier task, but whose own salt prevents the cache hit
@@ -172,13 +172,13 @@ func scanTasks(
 	ctx context.Context, t trace.Trace, s *Settings, modes force.Mix, limits force.Limits, forcers grammarForcers,
 ) (*traceScan, error) {
 	scan := &traceScan{
-		refusalByID:      map[string]*force.Refusal{},
-		onlyGrammarByID:  map[string]bool{},
-		unknownParams:    map[string]bool{},
-		models:           map[string]bool{},
-		tools:            map[string]bool{},
-		maxTokenID:       -1,
-		taskByFirstBlock: map[token.Key]string{},
+		refusalByID:           map[string]*force.Refusal{},
+		refusedOnlyForGrammar: map[string]bool{},
+		unknownParams:         map[string]bool{},
+		models:                map[string]bool{},
+		tools:                 map[string]bool{},
+		maxTokenID:            -1,
+		taskByFirstBlock:      map[token.Key]string{},
 	}
 
 	err := workload.EachInReach(t, s.Arrival, s.Limits, func(task *trace.Task, reached []bool) error {
@@ -210,7 +210,7 @@ func scanTasks(
 
 // addFirstBlocks counts a task as isolated if one of its prompts begins with the same KV block as a prompt of an
 // earlier task. Prompts that extend another call of their task are skipped.
-func (f *traceScan) addFirstBlocks(t *trace.Task) {
+func (s *traceScan) addFirstBlocks(t *trace.Task) {
 	const blockSize = 16 // vLLM's block size in tokens
 	sharesBlock := false
 	for i := range t.Nodes {
@@ -219,8 +219,8 @@ func (f *traceScan) addFirstBlocks(t *trace.Task) {
 			continue
 		}
 		for _, key := range n.Input.FirstKeys(nil, blockSize, 1) {
-			if taskID, known := f.taskByFirstBlock[key]; !known {
-				f.taskByFirstBlock[key] = t.ID
+			if taskID, known := s.taskByFirstBlock[key]; !known {
+				s.taskByFirstBlock[key] = t.ID
 			} else if taskID != t.ID {
 				sharesBlock = true
 			}
@@ -228,50 +228,50 @@ func (f *traceScan) addFirstBlocks(t *trace.Task) {
 	}
 
 	if sharesBlock {
-		f.numIsolatedTasks++
+		s.numIsolatedTasks++
 	}
 }
 
 // checkCall checks one call, and counts it as refused or as one to send. Only a check that cannot be made is an error.
-func (f *traceScan) checkCall(
-	ctx context.Context, modes force.Mix, n *trace.Node, limits force.Limits, forcers grammarForcers,
+func (s *traceScan) checkCall(
+	ctx context.Context, modes force.Mix, node *trace.Node, limits force.Limits, forcers grammarForcers,
 ) error {
-	f.maxTokenID = max(f.maxTokenID, force.Largest(n))
-	if n.Details != nil && n.Details.Model != "" {
-		f.models[n.Details.Model] = true
+	s.maxTokenID = max(s.maxTokenID, force.Largest(node))
+	if node.Details != nil && node.Details.Model != "" {
+		s.models[node.Details.Model] = true
 	}
 
 	// Invalid sampling parameters are skipped here, because validateCall refuses their call.
-	if s, err := force.SamplingOf(n, limits); err == nil {
-		for _, name := range s.Unknown() {
-			f.unknownParams[name] = true
+	if sampling, err := force.SamplingOf(node, limits); err == nil {
+		for _, name := range sampling.Unknown() {
+			s.unknownParams[name] = true
 		}
-		f.sampling.Merge(s)
-		if !s.Limited() {
-			f.numWithoutLimit++
+		s.sampling.Merge(sampling)
+		if !sampling.Limited() {
+			s.numWithoutLimit++
 		}
 	}
 
-	err := forcers.validateCall(ctx, modes.Of(n), n, limits)
-	if r, refused := errors.AsType[*force.Refusal](err); refused {
-		f.addRefusal(n.ID, r)
+	err := forcers.validateCall(ctx, modes.Of(node), node, limits)
+	if refusal, refused := errors.AsType[*force.Refusal](err); refused {
+		s.addRefusal(node.ID, refusal)
 		limits.IgnoreGrammar = true // to learn whether --ignore-grammar would help
-		f.onlyGrammarByID[n.ID] = forcers.validateCall(ctx, modes.Of(n), n, limits) == nil
+		s.refusedOnlyForGrammar[node.ID] = forcers.validateCall(ctx, modes.Of(node), node, limits) == nil
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 
-	f.numCalls++
-	if modes.Of(n) != modes.Mode { // the call lacks token ids, and gets the fallback mode
-		f.numLengthOnly++
+	s.numCalls++
+	if modes.Of(node) != modes.Mode { // the call lacks token ids, and gets the fallback mode
+		s.numLengthOnly++
 	}
-	if !force.Known(n.Input) {
-		f.numSyntheticPrompts++
-	} else if len(f.samples) < maxSamples {
-		if sample := promptSampleOf(n); sample != nil {
-			f.samples = append(f.samples, sample)
+	if !force.Known(node.Input) {
+		s.numSyntheticPrompts++
+	} else if len(s.samples) < maxSamples {
+		if sample := promptSampleOf(node); sample != nil {
+			s.samples = append(s.samples, sample)
 		}
 	}
 	return nil
@@ -283,25 +283,25 @@ func otherModelNote(recorded, served string) string {
 }
 
 // refusalError returns the error that refuses the whole trace.
-func (f *traceScan) refusalError() error {
+func (s *traceScan) refusalError() error {
 	// If output constraints are the only obstacle, one example and one remedy are enough.
-	constrained := slices.DeleteFunc(slices.Clone(f.refusedIDs), func(id string) bool {
-		return !f.onlyGrammarByID[id]
+	constrained := slices.DeleteFunc(slices.Clone(s.refusedIDs), func(id string) bool {
+		return !s.refusedOnlyForGrammar[id]
 	})
-	if len(constrained) == len(f.refusedIDs) {
+	if len(constrained) == len(s.refusedIDs) {
 		heading := formatCalls(len(constrained)) + " cannot be forced under an output constraint"
-		return usererr.New("%s", usererr.List(heading, f.firstRefusals[:1], len(constrained)-1)).
-			Wrap(f.firstRefusals[0]).
+		return usererr.New("%s", usererr.List(heading, s.firstRefusals[:1], len(constrained)-1)).
+			Wrap(s.firstRefusals[0]).
 			Remedy("Add --ignore-grammar to drop the constraints. Their cost is then not measured.")
 	}
 
-	heading := formatCalls(len(f.refusalByID)) + " cannot be sent as recorded"
+	heading := formatCalls(len(s.refusalByID)) + " cannot be sent as recorded"
 	err := usererr.New("%s",
-		usererr.List(heading, f.firstRefusals, len(f.refusalByID)-len(f.firstRefusals))).
-		Wrap(errors.Join(f.firstRefusals...))
+		usererr.List(heading, s.firstRefusals, len(s.refusalByID)-len(s.firstRefusals))).
+		Wrap(errors.Join(s.firstRefusals...))
 
 	hasReason := func(reason metrics.Reason) bool {
-		return slices.ContainsFunc(f.refusedIDs, func(id string) bool { return f.refusalByID[id].Reason == reason })
+		return slices.ContainsFunc(s.refusedIDs, func(id string) bool { return s.refusalByID[id].Reason == reason })
 	}
 	if hasReason(metrics.OutsideVocabulary) {
 		err = err.Remedy("Use --tokens length, which works on any model. The trace may come from another tokenizer.")
@@ -312,7 +312,7 @@ func (f *traceScan) refusalError() error {
 	if len(constrained) > 0 {
 		err = err.Remedy("Add --ignore-grammar to send %d of them without their output constraint.", len(constrained))
 	}
-	if f.numCalls > 0 {
+	if s.numCalls > 0 {
 		err = err.Remedy("To send only the other calls, add --on-refused reject.")
 	}
 	return err
@@ -321,23 +321,23 @@ func (f *traceScan) refusalError() error {
 func formatCalls(n int) string { return human.Plural(n, "call") }
 
 // notes returns the warnings about sending the calls to the given model.
-func (f *traceScan) notes(model string) (notes []string) {
-	if recorded := slices.Collect(maps.Keys(f.models)); len(recorded) == 1 && model != "" && recorded[0] != model {
+func (s *traceScan) notes(model string) (notes []string) {
+	if recorded := slices.Collect(maps.Keys(s.models)); len(recorded) == 1 && model != "" && recorded[0] != model {
 		notes = append(notes, otherModelNote(recorded[0], model))
 	}
-	if len(f.unknownParams) > 0 {
+	if len(s.unknownParams) > 0 {
 		notes = append(notes,
 			"sampling parameters that are not known and not sent: "+
-				strings.Join(slices.Sorted(maps.Keys(f.unknownParams)), ", "))
+				strings.Join(slices.Sorted(maps.Keys(s.unknownParams)), ", "))
 	}
-	if f.numLengthOnly > 0 {
+	if s.numLengthOnly > 0 {
 		notes = append(notes, fmt.Sprintf(
 			"the trace lacks token ids of %d of %s: only their length is forced (--tokens exact refuses them)",
-			f.numLengthOnly, formatCalls(f.numCalls)))
+			s.numLengthOnly, formatCalls(s.numCalls)))
 	}
-	if n := len(f.refusalByID); n > 0 {
+	if n := len(s.refusalByID); n > 0 {
 		notes = append(notes, fmt.Sprintf("%s cannot be sent as recorded: rejected when due, the first: %v",
-			formatCalls(n), f.firstRefusals[0]))
+			formatCalls(n), s.firstRefusals[0]))
 	}
 	return notes
 }

@@ -28,7 +28,7 @@ type modeChoice struct {
 // chooseModes picks a forcing mode for each server: the one that --force names, or else one of the strongest level that
 // works on every server. A level that --tokens does not accept is an error. If the level is accepted, but below what
 // the trace would allow, a note says how to get more.
-func (s *Settings) chooseModes(servers []*probe.Capabilities, h trace.Header) (modeChoice, error) {
+func (s *Settings) chooseModes(servers []*probe.Capabilities, header trace.Header) (modeChoice, error) {
 	if s.Force != Auto {
 		m, err := force.Find(s.Force)
 		if err != nil {
@@ -46,7 +46,7 @@ func (s *Settings) chooseModes(servers []*probe.Capabilities, h trace.Header) (m
 			}
 			choice.modes = append(choice.modes, force.Mix{Mode: w.Mode})
 		}
-		if h.Depth == trace.Tokens { // the trace has token ids, though perhaps not for every call
+		if header.Depth == trace.Tokens { // the trace has token ids, though perhaps not for every call
 			s.addFallbacks(choice.modes, servers)
 		}
 		return choice, nil
@@ -59,12 +59,12 @@ func (s *Settings) chooseModes(servers []*probe.Capabilities, h trace.Header) (m
 		maxLevel = force.Lengths
 	case s.Tokens == TokensNone:
 		maxLevel = force.Floating
-	case h.Depth < trace.Tokens && s.Tokens == TokensExact:
+	case header.Depth < trace.Tokens && s.Tokens == TokensExact:
 		lacksIDs := usererr.New("%s needs a trace with token ids, but this one has only %s",
-			usererr.This.To(TokensExact), h.Depth).
+			usererr.This.To(TokensExact), header.Depth).
 			Remedy("Use %s, or make ids from a recording's text with --tokenizer DIR.", usererr.This.To(TokensLength))
 		return modeChoice{}, invalid.Setting("tokens", TokensExact, lacksIDs)
-	case h.Depth < trace.Tokens:
+	case header.Depth < trace.Tokens:
 		maxLevel = force.Lengths
 	}
 	return s.strongestModes(servers, maxLevel)

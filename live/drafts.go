@@ -18,7 +18,7 @@ func (r *Replay) addRecordedDrafts(ctx context.Context) {
 		return
 	}
 
-	ctx, stop := context.WithTimeout(ctx, countTimeout)
+	ctx, stop := context.WithTimeout(ctx, counterReadTimeout)
 	defer stop()
 	madeRecording := func(server string) bool {
 		address, err := url.Parse(server)

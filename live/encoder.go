@@ -81,14 +81,14 @@ func (e *bodyEncoder) begin(ref nodeRef) *payload {
 }
 
 // encode writes a body for each target, since the router chooses one only when the call is due.
-func (s *payload) encode() {
+func (p *payload) encode() {
 	const bytesPerID = 7 // including the comma
-	for i, m := range s.modes {
-		if first := slices.Index(s.modes, m); first < i {
-			s.bodies = append(s.bodies, s.bodies[first])
+	for i, m := range p.modes {
+		if first := slices.Index(p.modes, m); first < i {
+			p.bodies = append(p.bodies, p.bodies[first])
 		} else {
-			size := 1000 + bytesPerID*(len(s.call.Prompt)+len(s.call.Output))
-			s.bodies = append(s.bodies, m.Append(make([]byte, 0, size), s.call))
+			size := 1000 + bytesPerID*(len(p.call.Prompt)+len(p.call.Output))
+			p.bodies = append(p.bodies, m.Append(make([]byte, 0, size), p.call))
 		}
 	}
 }

@@ -92,12 +92,12 @@ func checkWritable(dir string) error {
 }
 
 // checkShape checks that the recorded layer count and top-k match the servers' model.
-func (g *routeTables) checkShape(servers []*probe.Capabilities) error {
-	keys := g.file.Keys()
+func (r *routeTables) checkShape(servers []*probe.Capabilities) error {
+	keys := r.file.Keys()
 	if len(keys) == 0 {
 		return nil
 	}
-	t, err := g.file.Table(keys[0])
+	t, err := r.file.Table(keys[0])
 	if err != nil {
 		return err
 	}
@@ -114,39 +114,39 @@ func (g *routeTables) checkShape(servers []*probe.Capabilities) error {
 }
 
 // write writes a call's table into the folder. It returns nil if no experts were recorded.
-func (g *routeTables) write(t *trace.Task, node int32, name string) (*experts.Table, error) {
-	table, err := g.file.Whole(t, int(node))
+func (r *routeTables) write(t *trace.Task, node int32, name string) (*experts.Table, error) {
+	table, err := r.file.Whole(t, int(node))
 	if table == nil || err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(g.path(name), table.AppendNPY(nil), 0o644); err != nil {
+	if err := os.WriteFile(r.path(name), table.AppendNPY(nil), 0o644); err != nil {
 		return table, err
 	}
-	return table, os.Chmod(g.path(name), 0o644) // whatever the umask: the server may run as another user
+	return table, os.Chmod(r.path(name), 0o644) // whatever the umask: the server may run as another user
 }
 
 // remove removes the table of a call that has ended.
-func (g *routeTables) remove(name string) error {
-	if err := os.Remove(g.path(name)); !errors.Is(err, os.ErrNotExist) {
+func (r *routeTables) remove(name string) error {
+	if err := os.Remove(r.path(name)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-func (g *routeTables) path(name string) string { return filepath.Join(g.dir, name+".npy") }
+func (r *routeTables) path(name string) string { return filepath.Join(r.dir, name+".npy") }
 
 // tableName returns the name of a call's table.
-func (g *routeTables) tableName(repetition int, n *trace.Node) string {
-	return fmt.Sprintf("%s-%d-%016x", g.runID, repetition, token.Identity(n.ID))
+func (r *routeTables) tableName(repetition int, n *trace.Node) string {
+	return fmt.Sprintf("%s-%d-%016x", r.runID, repetition, token.Identity(n.ID))
 }
 
 // removeLeftovers removes this run's leftover tables, which belong to calls that were never sent.
-func (g *routeTables) removeLeftovers() error {
-	entries, err := os.ReadDir(g.dir)
-	tablePattern := regexp.MustCompile("^" + regexp.QuoteMeta(g.runID) + `-[0-9]+-[0-9a-f]{16}\.npy$`)
+func (r *routeTables) removeLeftovers() error {
+	entries, err := os.ReadDir(r.dir)
+	tablePattern := regexp.MustCompile("^" + regexp.QuoteMeta(r.runID) + `-[0-9]+-[0-9a-f]{16}\.npy$`)
 	for _, e := range entries {
 		if tablePattern.MatchString(e.Name()) {
-			err = errors.Join(err, os.Remove(filepath.Join(g.dir, e.Name())))
+			err = errors.Join(err, os.Remove(filepath.Join(r.dir, e.Name())))
 		}
 	}
 	return err
@@ -166,7 +166,7 @@ func countChoices(t *experts.Table) (n int64) {
 // because another call computed those. verified counts the equal choices. If the server reports no experts, nothing is
 // verified and nothing differs.
 func compareExperts(
-	want *experts.Table, cached int, answer *wire.Answer,
+	want *experts.Table, cachedPositions int, answer *wire.Answer,
 ) (verified int64, differences []force.Difference) {
 	var (
 		got *experts.Table
@@ -202,21 +202,21 @@ func compareExperts(
 	}
 
 	// The ids are ordered by position and then by layer, with TopK ids for each choice.
-	for i := cached * want.Layers * want.TopK; i < len(want.IDs); i += want.TopK {
-		w, g := want.IDs[i:i+want.TopK], got.IDs[i:i+want.TopK]
+	for i := cachedPositions * want.Layers * want.TopK; i < len(want.IDs); i += want.TopK {
+		wantIDs, gotIDs := want.IDs[i:i+want.TopK], got.IDs[i:i+want.TopK]
 		switch {
-		case slices.Contains(w, experts.Hole):
-		case sameExperts(w, g):
+		case slices.Contains(wantIDs, experts.Hole):
+		case sameExperts(wantIDs, gotIDs):
 			verified++
-		case slices.Contains(g, experts.Hole): // not reported by the server
+		case slices.Contains(gotIDs, experts.Hole): // not reported by the server
 		case differences == nil: // only the first difference is listed
 			choice := i / want.TopK
 			what := fmt.Sprintf("experts of layer %d at", choice%want.Layers)
 			differences = []force.Difference{{
 				What:     what,
 				Position: choice / want.Layers,
-				Want:     fmt.Sprint(w),
-				Got:      fmt.Sprint(g),
+				Want:     fmt.Sprint(wantIDs),
+				Got:      fmt.Sprint(gotIDs),
 			}}
 		}
 	}

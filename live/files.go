@@ -18,23 +18,23 @@ type outputFiles struct {
 	tasks    *rundir.Lines[metrics.Task]
 }
 
-// newFiles creates the output files. It returns nil without a draft, the folder of a run in progress.
-func newFiles(d *rundir.Draft, router string, logsRouting, hasClasses bool) (*outputFiles, error) {
-	if d == nil {
+// newOutputFiles creates the output files. It returns nil without a draft, the folder of a run in progress.
+func newOutputFiles(draft *rundir.Draft, router string, logsRouting, hasClasses bool) (*outputFiles, error) {
+	if draft == nil {
 		return nil, nil
 	}
 
 	var f outputFiles
 	var errs [6]error
-	f.requests, errs[0] = d.LiveRequests(rundir.Routing{
+	f.requests, errs[0] = draft.LiveRequests(rundir.Routing{
 		Buckets: []string{defaultBucket}, LocalPolicy: router, Classes: hasClasses, Fleet: router == routing.Program,
 	})
-	f.calls, errs[1] = rundir.NewLines(d, rundir.CallsFile, appendLine[callLine])
-	f.tools, errs[2] = rundir.NewLines(d, rundir.ToolsFile, appendLine[toolLine])
-	f.tokens, errs[3] = d.LiveTokens()
-	f.tasks, errs[5] = d.Tasks()
+	f.calls, errs[1] = rundir.NewLines(draft, rundir.CallsFile, appendLine[callLine])
+	f.tools, errs[2] = rundir.NewLines(draft, rundir.ToolsFile, appendLine[toolLine])
+	f.tokens, errs[3] = draft.LiveTokens()
+	f.tasks, errs[5] = draft.Tasks()
 	if logsRouting {
-		f.routing, errs[4] = rundir.NewLines(d, rundir.RoutingFile, func(text []byte, d *routing.Decision) []byte {
+		f.routing, errs[4] = rundir.NewLines(draft, rundir.RoutingFile, func(text []byte, d *routing.Decision) []byte {
 			return append(d.AppendJSON(text), '\n')
 		})
 	}

@@ -13,7 +13,7 @@ import (
 const (
 	tokenizerUnchecked = "tokenizer_unchecked"
 	journalDamaged     = "journal_damaged"
-	olderNote          = "note" // the code for notes from a version without findings
+	legacyNote         = "note" // the code for notes from a version without findings
 )
 
 // fromJournalNote is the note of a recovered run. It is not a warning, since recovery does not change the metrics.
@@ -96,21 +96,21 @@ func (r *Repetition) addFindings() {
 	}
 
 	for _, finding := range *findings {
-		if slices.Contains([]string{tokenizerUnchecked, journalDamaged, olderNote}, finding.Code) &&
+		if slices.Contains([]string{tokenizerUnchecked, journalDamaged, legacyNote}, finding.Code) &&
 			!slices.Contains(r.Notes, finding.Text) {
 			r.Notes = append(r.Notes, finding.Text)
 		}
 	}
 }
 
-// olderNotes returns the notes that a version without findings stored.
-func olderNotes(notes []string) (f metrics.Findings) {
+// findingsFromLegacyNotes returns the notes that a version without findings stored.
+func findingsFromLegacyNotes(notes []string) (findings metrics.Findings) {
 	for _, text := range notes {
 		if text != fromJournalNote {
-			f.Add(olderNote, "%s", text)
+			findings.Add(legacyNote, "%s", text)
 		}
 	}
-	return f
+	return findings
 }
 
 // warnings returns the texts of the findings, and the forcing failures.

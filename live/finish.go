@@ -90,27 +90,27 @@ func recoverRepetition(dir string) (*Repetition, error) {
 		return nil, err
 	}
 
-	f, err := os.Open(journalPath(dir))
+	file, err := os.Open(journalPath(dir))
 	if errors.Is(err, os.ErrNotExist) {
 		return loadRepetition(dir)
 	} else if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer file.Close()
 
-	h, err := readHistory(f)
+	history, err := readHistory(file)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Name(), err)
+		return nil, fmt.Errorf("%s: %w", file.Name(), err)
 	}
-	if h.plan == nil { // killed before its first call
+	if history.plan == nil { // killed before its first call
 		return nil, nil
 	}
 
 	// The replay may have been killed after its files were complete. Then only the journal is left to remove.
-	if done, _ := loadRepetition(dir); done != nil && done.Info.Wall.Started.Equal(h.plan.Info.Wall.Started) {
-		return done, os.Remove(f.Name())
+	if done, _ := loadRepetition(dir); done != nil && done.Info.Wall.Started.Equal(history.plan.Info.Wall.Started) {
+		return done, os.Remove(file.Name())
 	}
-	return h.write(dir)
+	return history.write(dir)
 }
 
 // write rebuilds the repetition and writes its files.
@@ -121,7 +121,7 @@ func (h *journalHistory) write(dir string) (*Repetition, error) {
 	}
 	defer draft.Abort()
 
-	files, err := newFiles(draft, h.settings.Router.Mode, false, h.plan.Classes != nil) // routing decisions are not in the journal
+	files, err := newOutputFiles(draft, h.settings.Router.Mode, false, h.plan.Classes != nil) // routing decisions are not in the journal
 	if err != nil {
 		return nil, err
 	}
@@ -159,36 +159,36 @@ func readHistory(r io.Reader) (h *journalHistory, err error) {
 }
 
 // addLine adds a line of the journal, and reports whether it was usable. verified says that its checksum is right.
-func (h *journalHistory) addLine(line []byte, verified bool) bool {
-	var e journalEntry
-	if !verified || json.Unmarshal(line, &e) != nil {
+func (h *journalHistory) addLine(line []byte, checksumOK bool) bool {
+	var entry journalEntry
+	if !checksumOK || json.Unmarshal(line, &entry) != nil {
 		return false
 	}
-	if e.End != nil && e.End.Release == nil {
+	if entry.End != nil && entry.End.Release == nil {
 		return false
 	}
 
 	// An end event repeats its release, in case the release's own line is damaged.
-	if e.End != nil {
-		e.Release = e.End.Release
-		if ms := float64(e.End.Line.LastByteMs); ms > h.lastMs {
+	if entry.End != nil {
+		entry.Release = entry.End.Release
+		if ms := float64(entry.End.Line.LastByteMs); ms > h.lastMs {
 			h.lastMs = ms
 		}
 	}
-	if release := e.Release; release != nil {
+	if release := entry.Release; release != nil {
 		h.releaseByRow[release.Row] = release
 		h.lastMs = max(h.lastMs, release.DueMs)
 	}
 
-	h.plan = cmp.Or(h.plan, e.Plan)
-	h.lastMs = max(h.lastMs, e.AliveMs)
-	h.events = append(h.events, e)
+	h.plan = cmp.Or(h.plan, entry.Plan)
+	h.lastMs = max(h.lastMs, entry.AliveMs)
+	h.events = append(h.events, entry)
 	return true
 }
 
 // rebuild feeds the events to a new collector.
-func (h *journalHistory) rebuild(f *outputFiles) (*Repetition, error) {
-	collector, plan := newCollector(&h.settings, f, h.plan.Classes), *h.plan
+func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
+	collector, plan := newCollector(&h.settings, files, h.plan.Classes), *h.plan
 	defer collector.close()
 	collector.fidelity = plan.Planned
 	collector.tasks.Judge(h.settings.SLA, plan.Alone.Of)
@@ -264,9 +264,9 @@ func recordSLOResult(s *metrics.Summary) {
 
 // describeKilledLoad describes the load of a run that was killed before its driver could check that load. Such a load
 // does not count as reached.
-func (h *journalHistory) describeKilledLoad(s *metrics.Summary) {
-	l := h.plan.Load
-	if l == nil || l.String() == "" { // the journal of an older version, or a trace as recorded
+func (h *journalHistory) describeKilledLoad(summary *metrics.Summary) {
+	load := h.plan.Load
+	if load == nil || load.String() == "" { // the journal of an older version, or a trace as recorded
 		return
 	}
 
@@ -277,19 +277,19 @@ func (h *journalHistory) describeKilledLoad(s *metrics.Summary) {
 		}
 	}
 	if sortedMs := slices.Sorted(maps.Values(startsMs)); len(sortedMs) > 0 {
-		l.Tasks = len(sortedMs)
-		l.SpanS = (sortedMs[len(sortedMs)-1] - sortedMs[0]) / 1000
+		load.Tasks = len(sortedMs)
+		load.SpanS = (sortedMs[len(sortedMs)-1] - sortedMs[0]) / 1000
 	}
 
-	s.SetLoad(l)
-	s.Findings.Add("load_not_reached",
+	summary.SetLoad(load)
+	summary.Findings.Add("load_not_reached",
 		"The replay was killed before it could show that its load was reached and steady: run it again with --resume.")
 }
 
 // isValid reports whether the outcome is possible in a run with this number of servers.
-func (o *callOutcome) isValid(servers int) bool {
+func (o *callOutcome) isValid(numServers int) bool {
 	chunksHaveServer := o.Target >= 0 || len(o.Line.Chunks) == 0
-	return int(o.Target) < servers && chunksHaveServer && o.Verdict <= rundir.Unfaithful
+	return int(o.Target) < numServers && chunksHaveServer && o.Verdict <= rundir.Unfaithful
 }
 
 func byRow(a, b *callRelease) int { return cmp.Compare(a.Row, b.Row) }

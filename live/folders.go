@@ -29,8 +29,8 @@ type outputFolders struct {
 	predictionDir string        // "" unless this replay writes a prediction
 }
 
-// newFolders checks that all repetitions can be written, and starts the first.
-func newFolders(o *Options, repetitions int) (*outputFolders, error) {
+// newOutputFolders checks that all repetitions can be written, and starts the first.
+func newOutputFolders(o *Options, repetitions int) (*outputFolders, error) {
 	f := &outputFolders{dir: o.Out, hasSubfolders: repetitions > 1}
 	if f.dir == "" {
 		return f, nil
@@ -106,22 +106,22 @@ func (f *outputFolders) repetitionDir(repetition int) string {
 
 // beginRepetition returns the draft of a repetition, or nil if no files are written. The first draft is
 // created before any request is sent.
-func (f *outputFolders) beginRepetition(repetition int) (d *rundir.Draft, err error) {
+func (f *outputFolders) beginRepetition(repetition int) (draft *rundir.Draft, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case f.dir == "" || (repetition == 1 && f.draft != nil):
 		return f.draft, nil
 	case repetition == 1 || f.savedRepetitions != nil:
-		d, err = rundir.Redo(f.repetitionDir(repetition))
+		draft, err = rundir.Redo(f.repetitionDir(repetition))
 	default: // overwrite only a folder without a result, which a killed process has left
-		d, err = rundir.Create(
+		draft, err = rundir.Create(
 			f.repetitionDir(repetition),
 			rundir.Written(f.repetitionDir(repetition)).IsZero(),
 		)
 	}
-	f.draft = d
-	return d, err
+	f.draft = draft
+	return draft, err
 }
 
 // beginPrediction returns the folder for the simulation of the replay's work.
@@ -146,16 +146,16 @@ func (r *Result) isFinished(repetitions int) bool {
 }
 
 // replaceOldRun lets a finished run replace the earlier one. Any other run stays beside it.
-func (f *outputFolders) replaceOldRun(r *Result, finished bool) error {
+func (f *outputFolders) replaceOldRun(result *Result, finished bool) error {
 	f.mu.Lock() // an abort waits for the move
 	defer f.mu.Unlock()
 	switch {
 	case f.oldDir == "":
 		return nil
 	case !finished:
-		r.Unchanged = f.oldDir
+		result.Unchanged = f.oldDir
 		if input.Exists(f.dir) {
-			r.Beside = f.dir
+			result.Beside = f.dir
 		}
 		return nil
 	case !rundir.Written(f.oldDir).Equal(f.oldWrittenAt):
@@ -168,7 +168,7 @@ func (f *outputFolders) replaceOldRun(r *Result, finished bool) error {
 		return err
 	}
 	f.dir, f.oldDir = f.oldDir, ""
-	for i, rep := range r.Repetitions {
+	for i, rep := range result.Repetitions {
 		rep.Dir = f.repetitionDir(i + 1)
 	}
 	return nil

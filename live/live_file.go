@@ -44,7 +44,7 @@ type serverEntry struct {
 
 // writeFiles adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so
 // a kill at any moment leaves either the journal or the complete files.
-func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan, counters []*probe.Counters) error {
+func (r *Repetition) writeFiles(draft *rundir.Draft, dir string, plan repetitionPlan, counters []*probe.Counters) error {
 	out := liveFile{
 		Schema:   LiveSchema,
 		Version:  LiveVersion,
@@ -70,7 +70,7 @@ func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan
 	if err != nil {
 		return err
 	}
-	f, err := d.File(rundir.LiveFile)
+	f, err := draft.File(rundir.LiveFile)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *Repetition) writeFiles(d *rundir.Draft, dir string, plan repetitionPlan
 		return err
 	}
 
-	if err := d.Close(r.Info, r.Summary); err != nil {
+	if err := draft.Close(r.Info, r.Summary); err != nil {
 		return err
 	}
 	r.Dir = dir

@@ -208,34 +208,34 @@ func (l *eventLoop) failRun(err error, call *activeCall) {
 
 // startCall starts a released call or tool. A call that cannot be sent as recorded ends at once, as rejected.
 func (l *eventLoop) startCall(released workload.Call) {
-	n := &released.Task.Nodes[released.Node]
+	node := &released.Task.Nodes[released.Node]
 	l.numOpen++
-	if n.Kind != trace.LLM {
-		l.runTool(released, n)
+	if node.Kind != trace.LLM {
+		l.runTool(released, node)
 		return
 	}
 
-	call := &activeCall{Call: released, node: n, sentMs: math.NaN()}
+	call := &activeCall{Call: released, node: node, sentMs: math.NaN()}
 	call.release = &callRelease{
 		Label: metrics.Label{
-			Request: n.ID,
+			Request: node.ID,
 			Task:    released.Task.ID,
-			Session: n.Session,
-			Turn:    n.Turn,
-			Line:    n.Line,
-			Class:   n.Class(),
+			Session: node.Session,
+			Turn:    node.Turn,
+			Line:    node.Line,
+			Class:   node.Class(),
 		},
-		DueMs: released.ReadyMs, Input: n.InputTokens, Output: n.OutputTokens, RecordedCached: recordedCached(n),
+		DueMs: released.ReadyMs, Input: node.InputTokens, Output: node.OutputTokens, RecordedCached: recordedCached(node),
 	}
 	l.collector.openCall(call.release)
 	call.row = call.release.Row
 
-	if refusal := l.refusalOf(n); refusal != nil {
+	if refusal := l.refusalOf(node); refusal != nil {
 		l.numOpen--
 		now := max(released.ReadyMs, 0)
 		outcome := unansweredOutcome(call.release, metrics.Rejected, refusal.Reason, refusal.Detail, math.NaN())
-		if n.Details != nil {
-			outcome.Line.Recorded = n.Details.Attempt
+		if node.Details != nil {
+			outcome.Line.Recorded = node.Details.Attempt
 		}
 		l.collector.endCall(released.Task, outcome)
 		l.driver.Done(released.Row, workload.Outcome{Status: metrics.Rejected}, now)

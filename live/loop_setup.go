@@ -17,14 +17,14 @@ import (
 )
 
 // newLoop returns the event loop for one pass over t.
-func (r *Replay) newLoop(t trace.Trace, repetition int, d *rundir.Draft) (*eventLoop, error) {
+func (r *Replay) newLoop(t trace.Trace, repetition int, draft *rundir.Draft) (*eventLoop, error) {
 	load := r.work.DriverArrival
 	if repetition == 0 { // the warm-up runs its tasks once, with as many slots as there are users
 		load.Profile = nil
 		load.Concurrency = cmp.Or(load.Concurrency, load.Users)
 		load.Users = nil
 	}
-	return r.newLoopWith(&r.settings, load, t, repetition, d, r.work.DriverOptions...)
+	return r.newLoopWith(&r.settings, load, t, repetition, draft, r.work.DriverOptions...)
 }
 
 // newLoopWith is newLoop under other settings, and with more options for the driver.
@@ -33,11 +33,11 @@ func (r *Replay) newLoopWith(
 	load workload.Settings,
 	t trace.Trace,
 	repetition int,
-	d *rundir.Draft,
+	draft *rundir.Draft,
 	extraOptions ...workload.Option,
 ) (*eventLoop, error) {
 	r.clock.restart()
-	l := &eventLoop{
+	loop := &eventLoop{
 		Settings:            s,
 		header:              r.header,
 		client:              r.client,
@@ -53,36 +53,36 @@ func (r *Replay) newLoopWith(
 		usedSalts:           map[saltUse]bool{},
 		programSetsPriority: r.prioritizes(),
 	}
-	if l.reportProgress == nil {
-		l.reportProgress = func(Progress) {}
+	if loop.reportProgress == nil {
+		loop.reportProgress = func(Progress) {}
 	}
 
 	logsRouting := len(r.servers) > 1 || r.policy != nil
-	files, err := newFiles(d, s.Router.Mode, logsRouting, r.classes != nil)
+	files, err := newOutputFiles(draft, s.Router.Mode, logsRouting, r.classes != nil)
 	if err != nil {
 		return nil, err
 	}
 
-	l.collector = newCollector(s, files, r.classes)
-	l.collector.tasks.DerivedWindow = r.derivesWindow
-	l.encoder = newEncoder(r.modes, func(ref nodeRef, payload *payload) error {
-		return r.buildCall(l, ref, payload)
+	loop.collector = newCollector(s, files, r.classes)
+	loop.collector.tasks.DerivedWindow = r.derivesWindow
+	loop.encoder = newEncoder(r.modes, func(ref nodeRef, payload *payload) error {
+		return r.buildCall(loop, ref, payload)
 	})
-	l.collector.tasks.Judge(s.SLA, r.aloneMakespans.Of)
+	loop.collector.tasks.Judge(s.SLA, r.aloneMakespans.Of)
 
-	options := append(s.driverOptions(), workload.Announce(l.scheduleEncoding), workload.ReportTasks(l.collector.tasks))
-	l.driver, err = workload.New(t, load, s.Limits, append(options, extraOptions...)...)
+	options := append(s.driverOptions(), workload.Announce(loop.scheduleEncoding), workload.ReportTasks(loop.collector.tasks))
+	loop.driver, err = workload.New(t, load, s.Limits, append(options, extraOptions...)...)
 	if err != nil {
-		return nil, errors.Join(err, l.collector.close())
+		return nil, errors.Join(err, loop.collector.close())
 	}
 
-	if err := r.startRouter(l); err != nil {
-		return nil, errors.Join(err, l.close())
+	if err := r.startRouter(loop); err != nil {
+		return nil, errors.Join(err, loop.close())
 	}
 	if files != nil && files.routing != nil {
-		l.targets.logDecision = func(d *routing.Decision) error { return files.routing.Add(d.Clone()) }
+		loop.targets.logDecision = func(d *routing.Decision) error { return files.routing.Add(d.Clone()) }
 	}
-	return l, nil
+	return loop, nil
 }
 
 // driverOptions translates the settings for the workload driver. On the wall clock, the loop learns of every event some
@@ -107,36 +107,36 @@ func (l *eventLoop) close() error {
 // buildCall fills in a payload's call, prefix hashes and route table. It runs in a goroutine of the encoder, so it must
 // not read what the loop changes.
 func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
-	n := &ref.task.Nodes[ref.node]
-	if refusal := l.refusalOf(n); refusal != nil {
+	node := &ref.task.Nodes[ref.node]
+	if refusal := l.refusalOf(node); refusal != nil {
 		return refusal
 	}
-	sampling, err := force.SamplingOf(n, r.limits)
+	sampling, err := force.SamplingOf(node, r.limits)
 	if err != nil {
 		return err
 	}
 
 	call := &force.Call{
 		Model:    r.servers[0].Model,
-		N:        int(n.OutputTokens),
+		N:        int(node.OutputTokens),
 		Sampling: sampling,
 		Salt:     r.saltOfCall(l, ref),
 		Stream:   l.Stream,
-		MadeUp:   !force.Known(n.Input),
+		MadeUp:   !force.Known(node.Input),
 	}
-	call.Prompt = r.filler.Append(make([]uint32, 0, n.InputTokens), n)
-	if force.Known(n.Output) {
-		call.Output = force.IDs(n.Output)
+	call.Prompt = r.filler.Append(make([]uint32, 0, node.InputTokens), node)
+	if force.Known(node.Output) {
+		call.Output = force.IDs(node.Output)
 	}
 	if l.Priority && !l.programSetsPriority { // a policy program's priority is added only at dispatch
-		call.Priority = n.Priority
+		call.Priority = node.Priority
 	}
 	if r.limits.FoldIDs { // replace the ids outside the server's vocabulary
 		r.filler.Fold(call.Prompt, r.limits.Vocabulary)
 	}
 
 	payload.call = call
-	if err := r.forcers.prepareCall(r.modes[0].Of(n), n, call); err != nil {
+	if err := r.forcers.prepareCall(r.modes[0].Of(node), node, call); err != nil {
 		return err
 	}
 
@@ -150,9 +150,9 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 		return nil
 	}
 	payload.expertTable, err = r.routeTables.write(
-		ref.task, ref.node, l.routeTables.tableName(l.repetition, n))
+		ref.task, ref.node, l.routeTables.tableName(l.repetition, node))
 	if payload.expertTable != nil {
-		call.Routes = l.routeTables.tableName(l.repetition, n)
+		call.Routes = l.routeTables.tableName(l.repetition, node)
 	}
 	return err
 }

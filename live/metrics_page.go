@@ -39,7 +39,7 @@ func sampleOf(p metricsPage) (s metrics.Sample, ok bool) {
 		L1Used:       -1,
 		BusyFraction: math.NaN(),
 	}
-	if blocksPerEngine := p.blocksOfEngine(names); blocksPerEngine >= 0 && p[names.Usage] != nil {
+	if blocksPerEngine := p.blocksPerEngine(names); blocksPerEngine >= 0 && p[names.Usage] != nil {
 		s.KVUsed, s.KVTotal = 0, 0
 		for _, usage := range p.valuesByEngine(names.Usage, names.Copies) {
 			s.KVUsed += int32(math.Round(usage * float64(blocksPerEngine)))
@@ -61,31 +61,31 @@ func (p metricsPage) counters() (preemptions, outputs int64) {
 
 // valuesByEngine returns a metric's value for each engine of a server. Some servers write several lines for one engine,
 // which differ only in the labels named by copies. The largest of those lines counts.
-func (p metricsPage) valuesByEngine(name string, copies []string) map[string]float64 {
+func (p metricsPage) valuesByEngine(name string, copyLabels []string) map[string]float64 {
 	values := map[string]float64{}
 	for _, m := range p[name].GetMetric() {
-		engine := labelsOf(m, copies...)
+		engine := labelsOf(m, copyLabels...)
 		values[engine] = max(values[engine], numberOf(m))
 	}
 	return values
 }
 
 // sum sums a metric over all engines. It returns −1 if the metric is missing.
-func (p metricsPage) sum(name string, copies []string) (sum int64) {
+func (p metricsPage) sum(name string, copyLabels []string) (sum int64) {
 	if p[name] == nil {
 		return -1
 	}
-	for _, v := range p.valuesByEngine(name, copies) {
+	for _, v := range p.valuesByEngine(name, copyLabels) {
 		sum += int64(v)
 	}
 	return sum
 }
 
-// blocksOfEngine returns the number of KV blocks to which one engine's usage refers, or −1. vLLM gives the number in a
+// blocksPerEngine returns the number of KV blocks to which one engine's usage refers, or −1. vLLM gives the number in a
 // label, and reserves one block, which is subtracted. With data parallelism, each engine's line holds the sum over all
 // engines (vLLM 0.32, v1/engine/core_client.py), so the number is divided by the lines. A single line, as reprise serve
 // writes, describes one engine.
-func (p metricsPage) blocksOfEngine(names *dialect.Metrics) int64 {
+func (p metricsPage) blocksPerEngine(names *dialect.Metrics) int64 {
 	lines := p[names.Blocks].GetMetric()
 	if len(lines) == 0 {
 		return -1

@@ -123,7 +123,7 @@ func (p repetitionPlan) summarize(
 
 	summary.Outside(preemptions) // marks the metrics that a client cannot observe as undefined
 	summary.Trace = p.Trace
-	summary.Findings.Join(append(olderNotes(p.Notes), p.Findings...)...)
+	summary.Findings.Join(append(findingsFromLegacyNotes(p.Notes), p.Findings...)...)
 	collector.compareReuse(summary)
 	if !collector.cacheHitsReported { // no server reported its cache hits
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()

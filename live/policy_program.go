@@ -22,15 +22,15 @@ import (
 func (r *Replay) checkRouter() error {
 	s, program := &r.settings, r.options.Program
 	if program == nil {
-		var p setting.Problems
+		var problems setting.Problems
 		if s.Router.Mode == routing.Program {
 			noProgram := usererr.Needs(usererr.This.To(routing.Program), "a policy program").
 				Remedy("Add its command, such as --policy 'python3 my_router.py'.")
-			p.Add(invalid.Setting("router", s.Router.Mode, noProgram))
+			problems.Add(invalid.Setting("router", s.Router.Mode, noProgram))
 		} else {
-			p.Under("router", s.Router.Without(unobservableInputs))
+			problems.Under("router", s.Router.Without(unobservableInputs))
 		}
-		return p.Err()
+		return problems.Err()
 	}
 
 	switch unmetNeeds := program.Lacks(unobservableInputs); {
@@ -123,12 +123,12 @@ func (r *Replay) priorityOrderOf(ctx context.Context, c *probe.Capabilities) (la
 // clock does.
 func (r *Replay) startRouter(l *eventLoop) error {
 	if r.options.Program == nil {
-		l.targets = newTargets(r.servers, l.Router, routing.New(l.Router, uint64(l.Seed)))
+		l.targets = newTargetPool(r.servers, l.Router, routing.New(l.Router, uint64(l.Seed)))
 		return nil
 	}
 
 	l.program = r.options.Program.NewProcess(l.Policy, l.Seed, r.options.ProgramLog)
 	pool := policy.Pool{Outside: true, LargestFirst: func(target int) bool { return r.largestFirst[target] }}
-	l.targets = newTargets(r.servers, l.Router, l.program.Placement(pool))
+	l.targets = newTargetPool(r.servers, l.Router, l.program.Placement(pool))
 	return l.program.Start()
 }

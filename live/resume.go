@@ -173,7 +173,7 @@ func loadRepetition(dir string) (*Repetition, error) {
 		Notes:    saved.Notes,
 	}
 	if run.Summary.Findings == nil { // older versions stored none
-		run.Summary.Findings = olderNotes(saved.Notes)
+		run.Summary.Findings = findingsFromLegacyNotes(saved.Notes)
 		rep.addFindings()
 	}
 	return rep, nil

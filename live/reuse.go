@@ -28,9 +28,9 @@ func recordedCached(n *trace.Node) *int32 {
 // compareReuse adds the fraction of the measured calls' prompts that was cached in the recording. If the recording has
 // cached counts for only some calls, compareReuse also adds the replay's fraction for just those calls, so that the two
 // hit rates are comparable.
-func (b *collector) compareReuse(s *metrics.Summary) {
+func (c *collector) compareReuse(s *metrics.Summary) {
 	var recorded, replayed []cacheHit
-	for _, call := range b.recordedHits {
+	for _, call := range c.recordedHits {
 		if s.Measured.Contains(call.endMs) {
 			recorded = append(recorded, call.recorded)
 			replayed = append(replayed, call.replayed)
@@ -38,7 +38,7 @@ func (b *collector) compareReuse(s *metrics.Summary) {
 	}
 
 	s.RecordedReuse = hitRateOf(recorded)
-	if b.cacheHitsReported && int64(len(b.recordedHits)) < s.Accounting.Completed {
+	if c.cacheHitsReported && int64(len(c.recordedHits)) < s.Accounting.Completed {
 		s.ReplayedReuse = hitRateOf(replayed)
 	}
 }

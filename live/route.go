@@ -23,7 +23,7 @@ func (l *eventLoop) route(call *activeCall) {
 	}
 
 	askedMs := l.clock.nowMs()
-	c, held, err := l.targets.place(call, askedMs)
+	choice, held, err := l.targets.place(call, askedMs)
 	l.routingMs += l.clock.nowMs() - askedMs
 
 	switch {
@@ -34,7 +34,7 @@ func (l *eventLoop) route(call *activeCall) {
 		call.heldSinceMs = l.clock.nowMs()
 		l.heldCalls[call.row] = call
 	default:
-		l.dispatch(call, c)
+		l.dispatch(call, choice)
 	}
 }
 
@@ -56,14 +56,14 @@ func (l *eventLoop) releaseHeld() {
 
 	choices, err := l.targets.scheduler.Release(l.targets, askedMs)
 	l.routingMs += l.clock.nowMs() - askedMs
-	for _, c := range choices {
-		call := l.heldCalls[c.Row]
-		delete(l.heldCalls, c.Row)
+	for _, choice := range choices {
+		call := l.heldCalls[choice.Row]
+		delete(l.heldCalls, choice.Row)
 		call.heldMs = max(0, dueMs-call.heldSinceMs)
 		if call.decision != nil {
 			call.decision.Queue = &routing.Wait{EnteredMs: call.heldSinceMs, ReleasedMs: call.heldSinceMs + call.heldMs}
 		}
-		l.dispatch(call, c)
+		l.dispatch(call, choice)
 	}
 
 	if err := cmp.Or(err, l.watchdog.Check(l.numStuckCalls(), askedMs)); err != nil {
@@ -89,17 +89,17 @@ func (l *eventLoop) checkDeadEnd() {
 }
 
 // dispatch carries out the router's choice.
-func (l *eventLoop) dispatch(call *activeCall, c routing.Choice) {
-	l.collector.setErr(l.targets.assign(call, c))
+func (l *eventLoop) dispatch(call *activeCall, choice routing.Choice) {
+	l.collector.setErr(l.targets.assign(call, choice))
 	call.reportAtTokens.Store(l.nextReportTokens(call))
 
 	// The encoded body has a priority only if it is the trace's and is not 0. The others are added here: the one that a
 	// policy program has chosen, and an explicit 0, because SGLang serves a request without a priority last
 	// (Scheduler._set_or_validate_priority).
-	hasPriority := c.Priority != nil || !call.node.NoPriority
+	hasPriority := choice.Priority != nil || !call.node.NoPriority
 	notYetInBody := l.programSetsPriority || call.node.Priority == 0
 	if l.Priority && hasPriority && notYetInBody {
-		priority := *cmp.Or(c.Priority, &call.node.Priority)
+		priority := *cmp.Or(choice.Priority, &call.node.Priority)
 		call.extraFields = append(call.extraFields, dialect.Member{
 			Name:  "priority",
 			Value: strconv.Itoa(int(priority)),
@@ -107,12 +107,12 @@ func (l *eventLoop) dispatch(call *activeCall, c routing.Choice) {
 	}
 
 	l.imitateSalt(call)
-	if c.DelayMs == 0 || l.program == nil { // a built-in router's delay models its own work, which is real here
+	if choice.DelayMs == 0 || l.program == nil { // a built-in router's delay models its own work, which is real here
 		l.startAttempt(call)
 		return
 	}
-	call.heldMs += c.DelayMs
-	l.timers.add(l.clock.nowMs()+c.DelayMs, func() { l.startAttempt(call) })
+	call.heldMs += choice.DelayMs
+	l.timers.add(l.clock.nowMs()+choice.DelayMs, func() { l.startAttempt(call) })
 }
 
 // routerFailed stops the run. After the failure of a policy program, the run keeps its results so far.

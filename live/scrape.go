@@ -40,18 +40,18 @@ type scraper struct {
 	numSucceeded, numFailed atomic.Int64
 }
 
-// startScraper starts the scrapers. It does nothing if no files are written (d is nil), or if scraping is off.
-func (r *Replay) startScraper(ctx context.Context, d *rundir.Draft) (*scraper, error) {
+// startScraper starts the scrapers. It does nothing if no files are written (draft is nil), or if scraping is off.
+func (r *Replay) startScraper(ctx context.Context, draft *rundir.Draft) (*scraper, error) {
 	s := &scraper{stop: func() {}}
-	if d == nil || r.settings.ScrapeMs == 0 {
+	if draft == nil || r.settings.ScrapeMs == 0 {
 		return s, nil
 	}
 
-	f, err := d.File(rundir.ScrapesFile)
+	f, err := draft.File(rundir.ScrapesFile)
 	if err != nil {
 		return nil, err
 	}
-	s.samplesFile, err = d.Samples([]string{defaultBucket})
+	s.samplesFile, err = draft.Samples([]string{defaultBucket})
 	if err != nil {
 		return nil, err
 	}
@@ -162,11 +162,11 @@ func (s *scraper) writeSamples(partial []bool) error {
 }
 
 // addFindings adds a finding if some scrapes failed. If all did, the servers have no metrics.
-func (s *scraper) addFindings(f *metrics.Findings) {
-	if taken, missed := s.numSucceeded.Load(), s.numFailed.Load(); taken > 0 && missed > 0 {
-		f.Add("scrapes_missed",
+func (s *scraper) addFindings(findings *metrics.Findings) {
+	if succeeded, failed := s.numSucceeded.Load(), s.numFailed.Load(); succeeded > 0 && failed > 0 {
+		findings.Add("scrapes_missed",
 			"%d of %d requests for /metrics failed, so the server metrics have gaps; check the servers' logs.",
-			missed, taken+missed)
+			failed, succeeded+failed)
 	}
 }
 

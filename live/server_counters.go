@@ -52,12 +52,12 @@ type serverCounters struct {
 // counterDecreased marks a counter that is lower than before: the server has restarted, or another worker has answered.
 const counterDecreased = -2
 
-// countTimeout bounds reading the counters, which delays the end of a run.
-const countTimeout = 5 * time.Second
+// counterReadTimeout bounds reading the counters, which delays the end of a run.
+const counterReadTimeout = 5 * time.Second
 
 // readCounters reads the servers' cumulative counters. It skips /metrics if scraping is off.
 func (r *Replay) readCounters(ctx context.Context) serverCounters {
-	ctx, stop := context.WithTimeout(ctx, countTimeout)
+	ctx, stop := context.WithTimeout(ctx, counterReadTimeout)
 	defer stop()
 
 	n := len(r.watchedServers())
@@ -98,8 +98,8 @@ func (r *Replay) countersSince(
 					sumCounts(slices.Collect(maps.Values(collector.outputsByTarget)))
 			}
 			missesTokens := counted >= 0 && counted < received
-			fellWithoutRestart := counted == counterDecreased && collector.failures.Calls == 0 // a restart would have failed calls
-			counters.isPartial[i] = missesTokens || fellWithoutRestart
+			decreasedWithoutRestart := counted == counterDecreased && collector.failures.Calls == 0 // a restart would have failed calls
+			counters.isPartial[i] = missesTokens || decreasedWithoutRestart
 		}
 
 		if try == tries || !slices.Contains(counters.isPartial, true) {
@@ -213,7 +213,7 @@ func (c serverCounters) since(before serverCounters) serverCounters {
 // unreachableServers lists the servers that no longer respond or that return a gateway error.
 func (r *Replay) unreachableServers(ctx context.Context) (urls []string) {
 	for _, server := range r.servers {
-		ctx, stop := context.WithTimeout(ctx, countTimeout)
+		ctx, stop := context.WithTimeout(ctx, counterReadTimeout)
 		if _, status, err := r.client.Get(ctx, server.URL+"/v1/models", r.header); err != nil ||
 			status >= http.StatusBadGateway {
 			urls = append(urls, server.URL)

@@ -43,7 +43,7 @@ type targetPool struct {
 // unobservableInputs lists the routing inputs that a client cannot observe.
 const unobservableInputs = routing.Prefixes | routing.Probes | routing.Prices | routing.Gauges | routing.Overlap
 
-func newTargets(servers []*probe.Capabilities, s routing.Settings, p routing.Placement) *targetPool {
+func newTargetPool(servers []*probe.Capabilities, s routing.Settings, p routing.Placement) *targetPool {
 	t := &targetPool{placement: p, mode: s.Mode, loadAlpha: s.LoadAlpha}
 	t.scheduler, _ = p.(routing.Scheduler)
 	for i, server := range servers {
@@ -59,46 +59,46 @@ func newTargets(servers []*probe.Capabilities, s routing.Settings, p routing.Pla
 }
 
 // place asks the router about a call. Only a [routing.Scheduler] may hold it.
-func (t *targetPool) place(call *activeCall, nowMs float64) (c routing.Choice, held bool, err error) {
-	n := call.node
-	t.prompt, t.keys = tasks.SaltedPrompt(n), nil
+func (t *targetPool) place(call *activeCall, nowMs float64) (choice routing.Choice, held bool, err error) {
+	node := call.node
+	t.prompt, t.keys = tasks.SaltedPrompt(node), nil
 
 	// Without a recorded prompt, the server gets made-up tokens that no other prompt has.
 	if t.prompt == nil {
-		t.prompt = trace.PrivatePrompt(n.ID, int(n.InputTokens))
+		t.prompt = trace.PrivatePrompt(node.ID, int(node.InputTokens))
 	}
 
-	r := &routing.Request{
+	request := &routing.Request{
 		Row:         call.row,
-		ID:          n.ID,
-		InputTokens: n.InputTokens,
-		Session:     sessionOf(call.Task, n),
+		ID:          node.ID,
+		InputTokens: node.InputTokens,
+		Session:     sessionOf(call.Task, node),
 		Prompt:      t.prompt,
 		Rank:        -1,
-		Priority:    n.Priority,
-		Class:       n.Class(),
+		Priority:    node.Priority,
+		Class:       node.Class(),
 		Task:        call.Task.ID,
 		LastOfTask:  call.Last,
 	}
-	if n.Details != nil {
-		r.StrictPriority = int32(min(n.Details.StrictPriority, math.MaxInt32))
+	if node.Details != nil {
+		request.StrictPriority = int32(min(node.Details.StrictPriority, math.MaxInt32))
 	}
-	r.Decision = t.newDecision(r, n.ID, nowMs)
-	call.decision = r.Decision
+	request.Decision = t.newDecision(request, node.ID, nowMs)
+	call.decision = request.Decision
 
-	c, held, err = t.placement.Place(r, t, nowMs)
+	choice, held, err = t.placement.Place(request, t, nowMs)
 	err = cmp.Or(t.undeclaredReadErr, err)
 	if err == nil && held && t.scheduler == nil {
-		err = usererr.New("the router keeps call %s, but cannot release it later", n.ID).
+		err = usererr.New("the router keeps call %s, but cannot release it later", node.ID).
 			Remedy("Use a router that places calls at once, or implement routing.Scheduler.")
 	}
-	return c, held, err
+	return choice, held, err
 }
 
 // assign adds a call to the load of the chosen target, and logs the decision.
-func (t *targetPool) assign(call *activeCall, c routing.Choice) error {
-	call.targetIndex = c.Target
-	target := t.list[c.Target]
+func (t *targetPool) assign(call *activeCall, choice routing.Choice) error {
+	call.targetIndex = choice.Target
+	target := t.list[choice.Target]
 	target.numOpen++
 	target.numInPrefill++
 	target.prefillTokens += int(call.node.InputTokens)
@@ -108,7 +108,7 @@ func (t *targetPool) assign(call *activeCall, c routing.Choice) error {
 		return nil
 	}
 	call.decision = nil
-	d.ChooseInstance(c, 0)
+	d.ChooseInstance(choice, 0)
 	d.Regret = nil // the other servers' caches are unknown
 	return t.logDecision(d)
 }
@@ -120,13 +120,13 @@ func (t *targetPool) newDecision(r *routing.Request, id string, nowMs float64) *
 		return nil
 	}
 
-	d := new(routing.Decision)
-	d.Outside = true
-	d.TimeMs = nowMs
-	d.RequestID = id
-	d.SessionID = r.Session
-	d.InputLength = r.InputTokens
-	d.LocalMode = t.mode
+	decision := new(routing.Decision)
+	decision.Outside = true
+	decision.TimeMs = nowMs
+	decision.RequestID = id
+	decision.SessionID = r.Session
+	decision.InputLength = r.InputTokens
+	decision.LocalMode = t.mode
 
 	bucket := routing.BucketCandidate{
 		Name:      defaultBucket,
@@ -137,16 +137,16 @@ func (t *targetPool) newDecision(r *routing.Request, id string, nowMs float64) *
 	for _, target := range t.list {
 		bucket.Active += int32(target.numOpen)
 	}
-	d.Buckets = append(d.Buckets, bucket)
-	d.ChooseBucket(routing.BucketChoice{}, -1)
+	decision.Buckets = append(decision.Buckets, bucket)
+	decision.ChooseBucket(routing.BucketChoice{}, -1)
 
-	d.SeeInstances(t, t.loadAlpha)
+	decision.SeeInstances(t, t.loadAlpha)
 
 	// A client cannot see queues, so the log shows all open calls as running.
-	for i := range d.Instances {
-		d.Instances[i].Running = int32(t.list[i].numOpen)
+	for i := range decision.Instances {
+		decision.Instances[i].Running = int32(t.list[i].numOpen)
 	}
-	return d
+	return decision
 }
 
 // endPrefill removes a call from its target's prefill load.
@@ -185,7 +185,7 @@ func (t *targetPool) endCall(call *activeCall, answer *wire.Answer) {
 	}
 
 	t.list[call.targetIndex].numOpen--
-	n := routing.Notice{
+	notice := routing.Notice{
 		Kind:         engine.Finished,
 		Row:          call.row,
 		Target:       call.targetIndex,
@@ -193,9 +193,9 @@ func (t *targetPool) endCall(call *activeCall, answer *wire.Answer) {
 		OutputTokens: answer.Tokens(),
 	}
 	if cached, known := answer.Usage.Cached(); known {
-		n.CachedTokens = cached
+		notice.CachedTokens = cached
 	}
-	t.placement.Tell(n, answer.LastByteMs, nil)
+	t.placement.Tell(notice, answer.LastByteMs, nil)
 }
 
 // sessionOf returns a call's session id, which defaults to its task id.

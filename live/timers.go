@@ -24,22 +24,22 @@ func (t queuedTimer) Before(b queuedTimer) bool {
 }
 
 // add schedules do at atMs.
-func (a *timerQueue) add(atMs float64, do func()) {
-	a.numAdded++
-	a.items.Push(queuedTimer{atMs, a.numAdded, do})
+func (q *timerQueue) add(atMs float64, do func()) {
+	q.numAdded++
+	q.items.Push(queuedTimer{atMs, q.numAdded, do})
 }
 
 // nextMs returns the time of the next timer, or +Inf.
-func (a *timerQueue) nextMs() float64 {
-	if len(a.items) == 0 {
+func (q *timerQueue) nextMs() float64 {
+	if len(q.items) == 0 {
 		return math.Inf(1)
 	}
-	return a.items[0].atMs
+	return q.items[0].atMs
 }
 
 // fireDue fires the timers that are due.
-func (a *timerQueue) fireDue(nowMs float64) {
-	for len(a.items) > 0 && a.items[0].atMs <= nowMs {
-		a.items.Pop().do()
+func (q *timerQueue) fireDue(nowMs float64) {
+	for len(q.items) > 0 && q.items[0].atMs <= nowMs {
+		q.items.Pop().do()
 	}
 }

@@ -78,17 +78,17 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 		return nil
 	}
 
-	for i, c := range r.servers {
+	for i, server := range r.servers {
 		for _, sample := range r.scan.samples {
 			recordedModel := cmp.Or(sample.node.Details.Model, r.source.Header().Model)
 			matches, checked := sample.matchesTokenizer(
-				ctx, r.newProber(r.settings.Targets[i]), c, recordedModel != c.Model)
+				ctx, r.newProber(r.settings.Targets[i]), server, recordedModel != server.Model)
 
 			// A skipped check matters only if the models differ and the exact tokens are wanted.
-			if !checked && recordedModel != "" && recordedModel != c.Model && !r.settings.lengthsOnly() {
+			if !checked && recordedModel != "" && recordedModel != server.Model && !r.settings.lengthsOnly() {
 				r.addFinding(tokenizerUnchecked,
 					"The tokenizer was not checked: the trace is from %s, and %s does not show how %s reads its ids; --tokens length works on any model.",
-					recordedModel, c.URL, c.Model)
+					recordedModel, server.URL, server.Model)
 			}
 			if matches {
 				continue
@@ -96,7 +96,7 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 
 			recordedWith := "the trace was recorded with another tokenizer" + digestOf(r.source.Header())
 			evidence := fmt.Sprintf("the prompt ids of invocation %s (line %d) decode to different text on %s",
-				sample.node.ID, sample.node.Line, c.URL)
+				sample.node.ID, sample.node.Line, server.URL)
 			mismatch := tokenizerError(recordedWith, evidence)
 			if r.settings.Tokens == TokensExact {
 				return invalid.Setting("tokens", TokensExact, mismatch)
@@ -113,31 +113,31 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 // decodes them, must contain one of the recorded lines. If the server's model has another name than the recorded one
 // (renamed), encoding the decoded text again must also give nearly the same ids. That second test needs no recorded
 // text, so it works for redacted recordings. checked is false if no test was possible.
-func (w *promptSample) matchesTokenizer(
-	ctx context.Context, p *probe.Prober, c *probe.Capabilities, renamed bool,
+func (s *promptSample) matchesTokenizer(
+	ctx context.Context, p *probe.Prober, c *probe.Capabilities, modelDiffers bool,
 ) (matches, checked bool) {
-	if len(w.texts) == 0 && !renamed {
+	if len(s.texts) == 0 && !modelDiffers {
 		return true, false
 	}
 
-	ids := force.IDs(w.node.Input)
+	ids := force.IDs(s.node.Input)
 	switch text, decoded := p.Text(ctx, c, ids); {
-	case !decoded && len(w.texts) == 0:
+	case !decoded && len(s.texts) == 0:
 		return true, false
 	case !decoded: // encode the recorded lines instead; at least half of their ids must be in the prompt
-		reencoded := p.IDs(ctx, c, strings.Join(w.texts, "\n"))
+		reencoded := p.IDs(ctx, c, strings.Join(s.texts, "\n"))
 		return mostlyIn(reencoded, ids, 0.5), len(reencoded) > 0
-	case len(w.texts) > 0 &&
-		!slices.ContainsFunc(w.texts, func(part string) bool { return strings.Contains(text, part) }):
+	case len(s.texts) > 0 &&
+		!slices.ContainsFunc(s.texts, func(part string) bool { return strings.Contains(text, part) }):
 		return false, true
-	case renamed:
+	case modelDiffers:
 		if reencoded := p.IDs(ctx, c, text); len(reencoded) > 0 {
 			const extraTokens = 3 // tokens that Text and IDs may add
 			return mostlyIn(reencoded, ids, 0.8-extraTokens/float64(len(reencoded))) &&
 				mostlyIn(ids, reencoded, 0.8), true
 		}
 	}
-	return true, len(w.texts) > 0
+	return true, len(s.texts) > 0
 }
 
 // mostlyIn reports whether at least the given fraction of ids occur in others. Tokens next to special

@@ -127,24 +127,24 @@ const killAfter = 2 * time.Second
 // runTool runs a tool's command in a shell, with the recorded arguments on stdin. Its output is
 // discarded, since prompts come from the recording. A failed tool counts as completed, because
 // agents continue after tool errors.
-func (l *eventLoop) runTool(c workload.Call, n *trace.Node) {
+func (l *eventLoop) runTool(call workload.Call, node *trace.Node) {
 	line := toolLine{
-		Node:       n.ID,
-		Task:       c.Task.ID,
-		Name:       n.Name,
-		DueMs:      number(c.ReadyMs),
-		RecordedMs: number(n.DurationMs),
+		Node:       node.ID,
+		Task:       call.Task.ID,
+		Name:       node.Name,
+		DueMs:      number(call.ReadyMs),
+		RecordedMs: number(node.DurationMs),
 		Exit:       notExited,
 	}
-	cmd := shell.Command(l.sendCtx, l.toolCommand(n))
+	cmd := shell.Command(l.sendCtx, l.toolCommand(node))
 	cmd.WaitDelay = killAfter
-	if n.Details != nil {
-		cmd.Stdin = bytes.NewReader(n.Details.Args)
+	if node.Details != nil {
+		cmd.Stdin = bytes.NewReader(node.Details.Args)
 	}
 	cmd.Env = append(os.Environ(),
-		"REPRISE_TOOL="+n.Name,
-		"REPRISE_NODE="+n.ID,
-		"REPRISE_TASK="+c.Task.ID,
+		"REPRISE_TOOL="+node.Name,
+		"REPRISE_NODE="+node.ID,
+		"REPRISE_TASK="+call.Task.ID,
 	)
 
 	go func() {
@@ -161,7 +161,7 @@ func (l *eventLoop) runTool(c workload.Call, n *trace.Node) {
 		default:
 			line.Error = err.Error()
 		}
-		l.events <- func() { l.toolEnded(c, line) }
+		l.events <- func() { l.toolEnded(call, line) }
 	}()
 }
 

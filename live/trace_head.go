@@ -11,11 +11,11 @@ type traceHead struct {
 
 // newTraceHead returns the first tasks of t. It reads them to count their calls; the rest of the report stays that of
 // t.
-func newTraceHead(t trace.Trace, tasks int) (*traceHead, error) {
-	f := &traceHead{t, tasks, *t.Report()}
-	f.report.Calls = 0
-	return f, trace.Each(f, func(task *trace.Task) error {
-		f.report.Calls += task.Calls()
+func newTraceHead(t trace.Trace, maxTasks int) (*traceHead, error) {
+	head := &traceHead{t, maxTasks, *t.Report()}
+	head.report.Calls = 0
+	return head, trace.Each(head, func(task *trace.Task) error {
+		head.report.Calls += task.Calls()
 		return nil
 	})
 }

@@ -78,28 +78,28 @@ const imagesDiffer = "images"
 const maxListed = 20
 
 // addCall adds a completed call.
-func (v *Fidelity) addCall(outcome *callOutcome) {
-	v.ForcedTokens += int64(min(len(outcome.Line.IDs), len(outcome.Forced))) // surplus tokens were not forced
-	v.VerifiedTokens += outcome.VerifiedTokens
-	v.ForcedExperts += outcome.ForcedExperts
-	v.VerifiedExperts += outcome.VerifiedExperts
+func (f *Fidelity) addCall(outcome *callOutcome) {
+	f.ForcedTokens += int64(min(len(outcome.Line.IDs), len(outcome.Forced))) // surplus tokens were not forced
+	f.VerifiedTokens += outcome.VerifiedTokens
+	f.ForcedExperts += outcome.ForcedExperts
+	f.VerifiedExperts += outcome.VerifiedExperts
 	if outcome.AsText {
-		v.Text = cmp.Or(v.Text, &TextPrompts{})
-		v.Text.add(outcome.Release.Input, outcome.Line.Usage)
+		f.Text = cmp.Or(f.Text, &TextPrompts{})
+		f.Text.add(outcome.Release.Input, outcome.Line.Usage)
 	}
 
 	switch outcome.Verdict {
 	case rundir.Faithful:
-		v.Faithful++
+		f.Faithful++
 	case rundir.Unfaithful:
-		v.Unfaithful++
+		f.Unfaithful++
 	}
 
 	// Calls that differ only in their images are not listed, because one finding covers them all.
 	if d := outcome.Line.Differences; len(d) == 1 && d[0].What == imagesDiffer {
-		v.WithImages++
-	} else if len(d) > 0 && len(v.First) < maxListed {
-		v.First = append(v.First, Unfaithful{outcome.Release.Request, outcome.Release.Line, d})
+		f.WithImages++
+	} else if len(d) > 0 && len(f.First) < maxListed {
+		f.First = append(f.First, Unfaithful{outcome.Release.Request, outcome.Release.Line, d})
 	}
 }
 
@@ -123,14 +123,14 @@ type Failure struct {
 }
 
 // addCall adds a failed call.
-func (v *Failures) addCall(outcome *callOutcome) {
-	v.Calls++
-	if v.Kinds == nil {
-		v.Kinds = map[metrics.Reason]int{}
+func (f *Failures) addCall(outcome *callOutcome) {
+	f.Calls++
+	if f.Kinds == nil {
+		f.Kinds = map[metrics.Reason]int{}
 	}
-	v.Kinds[outcome.Line.Reason]++
-	if len(v.First) < maxListed {
-		v.First = append(v.First, Failure{
+	f.Kinds[outcome.Line.Reason]++
+	if len(f.First) < maxListed {
+		f.First = append(f.First, Failure{
 			outcome.Release.Request, outcome.Release.Line, outcome.Line.Reason, outcome.HTTP, outcome.Line.Detail,
 		})
 	}
@@ -169,27 +169,27 @@ func lagOf(lags, stalls []float64, limitMs float64) Lag {
 	}
 
 	percentile := func(percent float64) number { return number(lags[column.Rank(n, percent)]) }
-	l := Lag{
+	lag := Lag{
 		N:   n,
 		P50: percentile(50),
 		P90: percentile(90),
 		P99: percentile(99),
 		Max: number(lags[n-1]),
 	}
-	l.LimitMs = limitMs
+	lag.LimitMs = limitMs
 	if limitMs > 0 {
-		l.Late = len(lags) -
+		lag.Late = len(lags) -
 			sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
 	}
 
 	for _, ms := range stalls {
-		l.StallMs = max(l.StallMs, ms)
+		lag.StallMs = max(lag.StallMs, ms)
 		if ms > cmp.Or(limitMs, minHarmfulStallMs) {
-			l.Stalled++
+			lag.Stalled++
 		}
 	}
-	l.Degraded = l.P99 > DegradedMs || l.stalledOften()
-	return l
+	lag.Degraded = lag.P99 > DegradedMs || lag.stalledOften()
+	return lag
 }
 
 // stalledOften reports whether the client stalled during at least 1 % of the calls.

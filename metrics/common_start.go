@@ -20,10 +20,10 @@ type Start struct {
 
 // startTracker follows the start of a run in its rows, which come in order of arrival.
 type startTracker struct {
-	firstArrivalMs, untilMs float64
-	simultaneousCalls       int // calls that arrived at firstArrivalMs
-	calls, missedCalls      int64
-	endMs                   float64 // the latest end of these calls
+	firstArrivalMs, allServedMs float64
+	simultaneousCalls           int // calls that arrived at firstArrivalMs
+	calls, missedCalls          int64
+	endMs                       float64 // the latest end of these calls
 }
 
 // observe extends the common start to the first token of a row that arrived with the first call.
@@ -37,12 +37,12 @@ func (t *startTracker) observe(r *Row) {
 	}
 	t.simultaneousCalls++
 	servedMs := optional.IfNaN(r.FirstMs, r.EndMs)
-	t.untilMs = max(t.untilMs, servedMs)
+	t.allServedMs = max(t.allServedMs, servedMs)
 }
 
 // countCall records a measured call that has completed.
 func (t *startTracker) countCall(r *Row, good bool) {
-	if r.ArrivalMs >= t.untilMs {
+	if r.ArrivalMs >= t.allServedMs {
 		return
 	}
 	t.calls++

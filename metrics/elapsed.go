@@ -27,21 +27,21 @@ type Percentiles [len(percentileLevels)]float64
 
 // elapsedMetrics computes the metrics from a summary that has its totals.
 func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
-	m := &t.inWindow
+	inWindow := &t.inWindow
 	perSecond := func(n int64) float64 {
-		return ratio(float64(n), (m.windowEndMs(t.elapsedMs)-m.StartMs)/1000)
+		return ratio(float64(n), (inWindow.windowEndMs(t.elapsedMs)-inWindow.StartMs)/1000)
 	}
 	e = &Elapsed{
 		Ms:          t.elapsedMs,
-		RequestRate: perSecond(m.Calls - m.Lost),
+		RequestRate: perSecond(inWindow.Calls - inWindow.Lost),
 		GoodRate:    math.NaN(),
 	}
-	e.InputRate, e.OutputRate, _ = m.tokenRates(t.elapsedMs)
+	e.InputRate, e.OutputRate, _ = inWindow.tokenRates(t.elapsedMs)
 	if s.Accounting.Offered == s.Accounting.Rejected {
 		e.Ms = math.NaN()
 	}
 	if s.Goodput != nil {
-		e.GoodRate = perSecond(m.goodputCalls)
+		e.GoodRate = perSecond(inWindow.goodputCalls)
 	}
 
 	var errs [3]error

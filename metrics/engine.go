@@ -54,8 +54,8 @@ func engineRows(s *Summary) (rows [][2]string) {
 		})
 	}
 
-	if p := s.Speculation; p != nil {
-		origin := fmt.Sprintf("%d of %d draft tokens accepted", p.Accepted, p.Drafted)
+	if speculation := s.Speculation; speculation != nil {
+		origin := fmt.Sprintf("%d of %d draft tokens accepted", speculation.Accepted, speculation.Drafted)
 		if s.Findings.Has("assumed_acceptance") {
 			origin = "the acceptance rate is assumed"
 		} else if s.Findings.Has("acceptance_missing") {

@@ -90,12 +90,12 @@ func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 }
 
 // format formats the measured attainment, and the simulated one unless the headline has it.
-func (p *AttainmentPair) format(headline float64) string {
+func (p *AttainmentPair) format(headlineAttainment float64) string {
 	text := "SLO attainment " + human.Attainment(p.Measured) + human.InClass(p.Class)
 	if p.Partial {
 		text += " on the limits that it measured"
 	}
-	if human.AttainmentPercent(p.Simulated) != human.AttainmentPercent(headline) {
+	if human.AttainmentPercent(p.Simulated) != human.AttainmentPercent(headlineAttainment) {
 		text += " (simulated: " + human.Attainment(p.Simulated) + ")"
 	}
 	return text

@@ -113,17 +113,17 @@ func (t *windowTally) inWarmUp(atMs float64) bool { return t.window != nil && t.
 
 // measureRow adds a row to the metrics of the window, or keeps it until that is possible.
 func (t *Tally) measureRow(r *Row) error {
-	m := &t.inWindow
+	inWindow := &t.inWindow
 	if tasks := t.setup.Tasks; tasks != nil {
-		m.profile = tasks.summary.Profile
+		inWindow.profile = tasks.summary.Profile
 	}
 
-	if m.awaitsWindowStart() {
+	if inWindow.awaitsWindowStart() {
 		rowCopy := *r
 		if r.Handoff != nil {
 			rowCopy.Handoff = new(*r.Handoff)
 		}
-		m.pendingRows = append(m.pendingRows, rowCopy)
+		inWindow.pendingRows = append(inWindow.pendingRows, rowCopy)
 		return nil
 	}
 	return cmp.Or(t.measurePending(), t.sampleRow(r))
@@ -131,9 +131,9 @@ func (t *Tally) measureRow(r *Row) error {
 
 // measureGaps does the same for the gaps of an instance, and empties g.
 func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
-	m := &t.inWindow
-	if !m.awaitsWindowStart() {
-		return g.moveTo(t.buckets[bucket].gaps, m.window)
+	inWindow := &t.inWindow
+	if !inWindow.awaitsWindowStart() {
+		return g.moveTo(t.buckets[bucket].gaps, inWindow.window)
 	}
 
 	copied := Gaps{
@@ -141,21 +141,21 @@ func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 		endsMs:     slices.Clone(g.endsMs),
 		weightRuns: slices.Clone(g.weightRuns),
 	}
-	m.pendingGaps = append(m.pendingGaps, bucketGaps{bucket, copied})
+	inWindow.pendingGaps = append(inWindow.pendingGaps, bucketGaps{bucket, copied})
 	g.Discard()
 	return nil
 }
 
 // measurePending measures the rows and gaps that have waited for the start of the window.
 func (t *Tally) measurePending() (err error) {
-	m := &t.inWindow
-	for i := range m.pendingRows {
-		err = cmp.Or(err, t.sampleRow(&m.pendingRows[i]))
+	inWindow := &t.inWindow
+	for i := range inWindow.pendingRows {
+		err = cmp.Or(err, t.sampleRow(&inWindow.pendingRows[i]))
 	}
-	for _, g := range m.pendingGaps {
-		err = cmp.Or(err, g.moveTo(t.buckets[g.bucket].gaps, m.window))
+	for _, g := range inWindow.pendingGaps {
+		err = cmp.Or(err, g.moveTo(t.buckets[g.bucket].gaps, inWindow.window))
 	}
-	m.pendingRows, m.pendingGaps = nil, nil
+	inWindow.pendingRows, inWindow.pendingGaps = nil, nil
 	return err
 }
 
@@ -285,16 +285,16 @@ func (t *windowTally) windowEndMs(lastMs float64) float64 {
 
 // finishMeasurement completes the measurement of a summary that has its accounting and duration.
 func (t *Tally) finishMeasurement(s *Summary) Measurement {
-	m := &t.inWindow
-	endedAsPlanned := m.profile != nil
-	if m.window != nil {
-		m.Windowed, m.StartMs = true, min(m.window.startMs, t.elapsedMs)
-		endedAsPlanned = endedAsPlanned || m.window.endMs() <= t.elapsedMs
+	inWindow := &t.inWindow
+	endedAsPlanned := inWindow.profile != nil
+	if inWindow.window != nil {
+		inWindow.Windowed, inWindow.StartMs = true, min(inWindow.window.startMs, t.elapsedMs)
+		endedAsPlanned = endedAsPlanned || inWindow.window.endMs() <= t.elapsedMs
 	}
 
-	m.EndMs = m.windowEndMs(s.DurationMs)
-	m.unsentCalls = s.Accounting.neverSent(endedAsPlanned)
-	return m.finish(m, t.setup.SLA)
+	inWindow.EndMs = inWindow.windowEndMs(s.DurationMs)
+	inWindow.unsentCalls = s.Accounting.neverSent(endedAsPlanned)
+	return inWindow.finish(inWindow, t.setup.SLA)
 }
 
 // finish counts the calls whose loss depends on the completed calls of the whole run.

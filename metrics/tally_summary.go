@@ -114,25 +114,25 @@ func (t *Tally) fillThroughput(s *Summary) {
 	}
 	s.Measured = t.finishMeasurement(s)
 
-	m := &t.inWindow
-	perSecond := func(n int64) float64 { return ratio(float64(n), (m.EndMs-m.StartMs)/1000) }
-	s.RequestRate = perSecond(m.Calls - m.Lost)
-	s.InputRate, s.OutputRate, s.TotalRate = m.tokenRates(s.DurationMs)
-	s.ReuseRatio = ratio(float64(m.cachedMax), float64(m.inputTokens))
-	s.FirstReuse = ratio(float64(m.cachedFirst), float64(m.inputTokens))
+	inWindow := &t.inWindow
+	perSecond := func(n int64) float64 { return ratio(float64(n), (inWindow.EndMs-inWindow.StartMs)/1000) }
+	s.RequestRate = perSecond(inWindow.Calls - inWindow.Lost)
+	s.InputRate, s.OutputRate, s.TotalRate = inWindow.tokenRates(s.DurationMs)
+	s.ReuseRatio = ratio(float64(inWindow.cachedMax), float64(inWindow.inputTokens))
+	s.FirstReuse = ratio(float64(inWindow.cachedFirst), float64(inWindow.inputTokens))
 
 	if t.setup.SLA != nil {
 		s.Goodput = &Goodput{
 			*t.setup.SLA,
 			t.numGood,
-			perSecond(m.goodputCalls),
-			perSecond(m.goodputTokens),
+			perSecond(inWindow.goodputCalls),
+			perSecond(inWindow.goodputTokens),
 		}
 
 		// Only calls that have ended can be checked against the SLO, so their fraction of good tokens stands for all
 		// calls.
-		if m.Windowed && m.outputTokens > 0 {
-			s.Goodput.OutputRate = s.OutputRate * (float64(m.goodputTokens) / float64(m.outputTokens))
+		if inWindow.Windowed && inWindow.outputTokens > 0 {
+			s.Goodput.OutputRate = s.OutputRate * (float64(inWindow.goodputTokens) / float64(inWindow.outputTokens))
 		}
 	}
 }
@@ -257,11 +257,11 @@ func (t *Tally) fillBreakdowns(s *Summary, uses []Use) error {
 
 // summarizeBucket computes the metrics of one bucket.
 func (t *Tally) summarizeBucket(
-	i int, g *groupTally, uses []Use, durationMs float64,
+	bucket int, g *groupTally, uses []Use, durationMs float64,
 ) (summary BucketSummary, err error) {
 	counts := g.totalCounts()
 	summary = BucketSummary{
-		Bucket: i, Name: t.setup.Buckets[i],
+		Bucket: bucket, Name: t.setup.Buckets[bucket],
 		Requests: counts.requests, Completed: counts.completed, Rejected: counts.rejected,
 		InputTokens: counts.inputTokens, OutputTokens: counts.outputTokens, Preemptions: counts.preemptions,
 		MissBlocks: g.tiers.missBlocks, RemoteStaleBlocks: g.tiers.staleBlocks, LoadWaitMs: g.tiers.loadWaitMs,
@@ -278,7 +278,7 @@ func (t *Tally) summarizeBucket(
 
 	// Utilisation is measured against the time in which the instances existed.
 	absentMs := 0.0
-	inBucket := func(u Use) bool { return int(u.Bucket) == i }
+	inBucket := func(u Use) bool { return int(u.Bucket) == bucket }
 	for _, u := range uses {
 		if inBucket(u) {
 			summary.Instances++

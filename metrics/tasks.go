@@ -225,11 +225,11 @@ func (t *Tasks) countEnded(nowMs float64) {
 }
 
 // addSamples adds values to consecutive metrics, starting at first. It skips NaN.
-func (t *Tasks) addSamples(first int, values ...float64) {
+func (t *Tasks) addSamples(firstMetric int, values ...float64) {
 	for i, v := range values {
 		if !math.IsNaN(v) && t.err == nil {
-			t.sums[first+i] += v
-			t.err = t.samples[first+i].Add(v)
+			t.sums[firstMetric+i] += v
+			t.err = t.samples[firstMetric+i].Add(v)
 		}
 	}
 }

@@ -25,22 +25,22 @@ type Quarter struct {
 // quarterTracker finds the worst quarter of an hour among requests that come in order of arrival.
 type quarterTracker struct {
 	firstArrivalMs float64
-	numWindows     int     // windows with a request
-	windowIndex    float64 // of the open window
+	numQuarters    int     // windows with a request
+	quarterIndex   float64 // of the open window
 	requests, good int64   // in the open window
 	worst          *Quarter
 }
 
 // add counts a measured request.
 func (q *quarterTracker) add(arrivalMs float64, good bool) {
-	if q.numWindows == 0 {
+	if q.numQuarters == 0 {
 		q.firstArrivalMs = arrivalMs
-		q.numWindows = 1
+		q.numQuarters = 1
 	}
-	if index := math.Floor((arrivalMs - q.firstArrivalMs) / quarterMs); index > q.windowIndex {
-		q.endWindow()
-		q.windowIndex = index
-		q.numWindows++
+	if index := math.Floor((arrivalMs - q.firstArrivalMs) / quarterMs); index > q.quarterIndex {
+		q.endQuarter()
+		q.quarterIndex = index
+		q.numQuarters++
 	}
 
 	q.requests++
@@ -49,11 +49,11 @@ func (q *quarterTracker) add(arrivalMs float64, good bool) {
 	}
 }
 
-func (q *quarterTracker) endWindow() {
+func (q *quarterTracker) endQuarter() {
 	attainment := ratio(float64(q.good), float64(q.requests))
 	if q.requests >= minQuarterRequests && (q.worst == nil || attainment < q.worst.Attainment) {
 		q.worst = &Quarter{
-			StartMs:    q.firstArrivalMs + float64(q.windowIndex*quarterMs),
+			StartMs:    q.firstArrivalMs + float64(q.quarterIndex*quarterMs),
 			LengthMs:   quarterMs,
 			Requests:   q.requests,
 			Attainment: attainment,
@@ -68,8 +68,8 @@ func (q *quarterTracker) endWindow() {
 // last requests fare worst, the fleet may be falling behind for good.
 func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	const minMean, minDip, rounding = 0.8, 0.1, 1e-12
-	q.endWindow()
-	if s.Goodput == nil || q.numWindows < 2 || q.worst == nil {
+	q.endQuarter()
+	if s.Goodput == nil || q.numQuarters < 2 || q.worst == nil {
 		return
 	}
 
@@ -77,7 +77,7 @@ func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	mean := s.Measured.Attainment()
 
 	// The margin of half a quarter keeps rounding errors out of the comparison.
-	isLast := q.worst.StartMs > q.firstArrivalMs+float64((q.windowIndex-0.5)*quarterMs)
+	isLast := q.worst.StartMs > q.firstArrivalMs+float64((q.quarterIndex-0.5)*quarterMs)
 	switch hidden := mean >= minMean && mean-q.worst.Attainment >= minDip-rounding; {
 	case hidden && closedLoop && isLast:
 		s.Findings.Add("peak_missed",

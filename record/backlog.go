@@ -35,39 +35,39 @@ func (b lookupBacklog) put(lookup *idLookup) *journal.PendingLookup {
 		return nil
 	}
 
-	waiting := &journal.PendingLookup{
+	parked := &journal.PendingLookup{
 		Seq: lookup.Seq,
 		Encrypted: b.recorder.opts.Redact ||
 			b.recorder.journal.Reveals(lookup.Body) ||
 			b.recorder.journal.Reveals(text),
 	}
-	if waiting.Encrypted {
+	if parked.Encrypted {
 		text = b.cipher.Seal(nil, nil, text, nil)
 	}
 
 	var ok bool
-	waiting.Offset, ok = b.recorder.journal.Blob(text)
-	waiting.Size, waiting.Checksum = int32(len(text)), linelog.Checksum(text)
-	if !ok || !b.recorder.appendEntry(&journal.Entry{Waiting: waiting}) {
+	parked.Offset, ok = b.recorder.journal.Blob(text)
+	parked.Size, parked.Checksum = int32(len(text)), linelog.Checksum(text)
+	if !ok || !b.recorder.appendEntry(&journal.Entry{Waiting: parked}) {
 		return nil
 	}
-	return waiting
+	return parked
 }
 
 // get reads a lookup back.
-func (b lookupBacklog) get(w *journal.PendingLookup) (*idLookup, error) {
+func (b lookupBacklog) get(parked *journal.PendingLookup) (*idLookup, error) {
 	f, err := os.Open(journal.BlobPath(b.recorder.opts.Journal))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 
-	text := make([]byte, max(0, w.Size))
-	if _, err := f.ReadAt(text, w.Offset); err != nil || linelog.Checksum(text) != w.Checksum {
+	text := make([]byte, max(0, parked.Size))
+	if _, err := f.ReadAt(text, parked.Offset); err != nil || linelog.Checksum(text) != parked.Checksum {
 		return nil, errors.New(f.Name() + " is damaged")
 	}
 
-	if w.Encrypted {
+	if parked.Encrypted {
 		text, err = b.cipher.Open(nil, nil, text, nil)
 		if err != nil {
 			return nil, err

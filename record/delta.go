@@ -40,11 +40,11 @@ func newDeltaEncoder(dir string, redacted bool) *deltaEncoder {
 }
 
 // close frees the memory and the scratch file.
-func (k *deltaEncoder) close() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.spill.close()
-	k.tokenTree, k.histories = lineage.New(0, k.spill), chathistory.New(true)
+func (e *deltaEncoder) close() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.spill.close()
+	e.tokenTree, e.histories = lineage.New(0, e.spill), chathistory.New(true)
 }
 
 // tokenIDs holds a call's token ids and their sources.
@@ -59,15 +59,15 @@ func (i *tokenIDs) isComplete() bool { return i.inputFrom != "" && i.outputFrom 
 
 // encodeIDs encodes a call's token ids for the journal: the longest prefix of the prompt that an earlier call has
 // becomes a reference to that call (Base and Keep). It returns nil if there are no ids.
-func (k *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
+func (e *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
 	if ids.inputFrom == "" && ids.outputFrom == "" {
 		return nil
 	}
 
 	input, placeholders := ids.images.embedDigests(ids.input)
-	k.mu.Lock()
-	base, keep := k.tokenTree.Longest(input)
-	k.mu.Unlock()
+	e.mu.Lock()
+	base, keep := e.tokenTree.Longest(input)
+	e.mu.Unlock()
 
 	return &journal.IDs{
 		InputFrom:    ids.inputFrom,
@@ -81,60 +81,60 @@ func (k *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
 }
 
 // indexIDs indexes ids that have been written. Output ids may be added after the prompt's.
-func (k *deltaEncoder) indexIDs(seq int64, ids *tokenIDs) {
+func (e *deltaEncoder) indexIDs(seq int64, ids *tokenIDs) {
 	input, _ := ids.images.embedDigests(ids.input)
 
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.tokenTree.Len(seq) == 0 {
-		k.tokenTree.Add(seq, input)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.tokenTree.Len(seq) == 0 {
+		e.tokenTree.Add(seq, input)
 	}
-	k.tokenTree.Add(seq, ids.output)
+	e.tokenTree.Add(seq, ids.output)
 }
 
 // trackImages returns the images of a call's prompt, including those of the earlier turns that the server holds. It
 // remembers them for requests that will continue this conversation.
-func (k *deltaEncoder) trackImages(request *wire.Request, reply *wire.Reply) promptImages {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	digests := slices.Concat(k.imagesByID[cmp.Or(request.Previous, request.Conversation)], request.Images)
+func (e *deltaEncoder) trackImages(request *wire.Request, reply *wire.Reply) promptImages {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	digests := slices.Concat(e.imagesByID[cmp.Or(request.Previous, request.Conversation)], request.Images)
 	for _, id := range []string{reply.ID, request.Conversation} {
 		if id != "" && len(digests) > 0 && request.API != wire.Chat {
-			k.imagesByID[strings.Clone(id)] = digests
+			e.imagesByID[strings.Clone(id)] = digests
 		}
 	}
 	return promptImages{digests, reply.ImageTokens}
 }
 
 // encodeHistory encodes a conversation relative to earlier ones.
-func (k *deltaEncoder) encodeHistory(request *wire.Request, reply *wire.Reply) *journal.ChatHistory {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.histories.Entry(request, reply)
+func (e *deltaEncoder) encodeHistory(request *wire.Request, reply *wire.Reply) *journal.ChatHistory {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.histories.Entry(request, reply)
 }
 
 // storedExpertPrefix returns the length of the prompt's prefix whose expert ids earlier calls have stored.
-func (k *deltaEncoder) storedExpertPrefix(ids *journal.IDs) int {
+func (e *deltaEncoder) storedExpertPrefix(ids *journal.IDs) int {
 	if ids == nil {
 		return 0
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return min(int(ids.Keep), k.expertPrefixBySeq[ids.Base])
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return min(int(ids.Keep), e.expertPrefixBySeq[ids.Base])
 }
 
 // indexCall indexes a call that has been written. expertPrefix is the length of its prefix with expert ids.
-func (k *deltaEncoder) indexCall(entry *journal.Call, ids *tokenIDs, reply *wire.Reply, expertPrefix int) {
+func (e *deltaEncoder) indexCall(entry *journal.Call, ids *tokenIDs, reply *wire.Reply, expertPrefix int) {
 	if ids.inputFrom != "" {
-		k.indexIDs(entry.Seq, ids)
+		e.indexIDs(entry.Seq, ids)
 	}
 
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	if entry.Talk != nil {
-		k.histories.Learn(entry.Seq, entry.Talk, reply)
+		e.histories.Learn(entry.Seq, entry.Talk, reply)
 	}
 	if expertPrefix > 0 {
-		k.expertPrefixBySeq[entry.Seq] = expertPrefix
+		e.expertPrefixBySeq[entry.Seq] = expertPrefix
 	}
 }

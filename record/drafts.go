@@ -42,14 +42,14 @@ func (r *Recorder) acceptedDrafts(ctx context.Context) *trace.Drafts {
 		return text
 	}
 
-	d := &r.draftCounts
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	drafts := &r.draftCounts
+	drafts.mu.Lock()
+	defer drafts.mu.Unlock()
 
 	// The server's metrics, if they count drafts, take precedence over the counts in the responses.
-	count := &d.fromResponses
-	if d.baseline != nil {
-		count = draftreuse.Between(d.baseline, serverinfo.Drafts(serverinfo.ParseMetrics(get("/metrics"))))
+	count := &drafts.fromResponses
+	if drafts.baseline != nil {
+		count = draftreuse.Between(drafts.baseline, serverinfo.Drafts(serverinfo.ParseMetrics(get("/metrics"))))
 	}
 
 	if count == nil || count.Outputs == 0 || !r.opts.DescribeServer {

@@ -36,29 +36,29 @@ type expertWriter struct {
 
 // write writes each call's expert ids beside the trace at tracePath, if there are any, and adds the
 // outcome to result.
-func (r *expertWriter) write(recording *graph.Recording, tracePath string, result *Result) (err error) {
+func (w *expertWriter) write(recording *graph.Recording, tracePath string, result *Result) (err error) {
 	hasResponseExperts := slices.ContainsFunc(recording.Calls, func(c graph.Call) bool { return c.Experts != nil })
-	if !hasResponseExperts && r.routeTables.dir == "" {
+	if !hasResponseExperts && w.routeTables.dir == "" {
 		return nil
 	}
 
-	r.expertsByNode = map[string]*trace.Experts{}
-	r.callsBySeq = map[int64]*graph.Call{}
-	r.expertPrefixBySeq = map[int64]int32{}
+	w.expertsByNode = map[string]*trace.Experts{}
+	w.callsBySeq = map[int64]*graph.Call{}
+	w.expertPrefixBySeq = map[int64]int32{}
 	callsByNode := map[string]*graph.Call{}
 	for i := range recording.Calls {
 		c := &recording.Calls[i]
-		r.callsBySeq[c.Seq], callsByNode[c.Node] = c, c
+		w.callsBySeq[c.Seq], callsByNode[c.Node] = c, c
 	}
 
 	if hasResponseExperts {
-		r.blobs, err = os.Open(r.blobPath)
+		w.blobs, err = os.Open(w.blobPath)
 		if err != nil {
 			return err
 		}
-		defer r.blobs.Close()
+		defer w.blobs.Close()
 	}
-	r.out, err = experts.Create(experts.Path(tracePath))
+	w.out, err = experts.Create(experts.Path(tracePath))
 	if err != nil {
 		return err
 	}
@@ -66,105 +66,105 @@ func (r *expertWriter) write(recording *graph.Recording, tracePath string, resul
 	for t := range recording.Tasks {
 		for i := range t.Nodes {
 			if n := &t.Nodes[i]; n.Kind == trace.LLM {
-				r.addCall(n, callsByNode[n.ID])
+				w.addCall(n, callsByNode[n.ID])
 			}
 		}
 	}
 
-	r.addToResult(result)
-	if len(r.expertsByNode) == 0 {
-		return r.out.Abort()
+	w.addToResult(result)
+	if len(w.expertsByNode) == 0 {
+		return w.out.Abort()
 	}
-	return r.out.Close()
+	return w.out.Close()
 }
 
 // addToResult adds the numbers of calls with and without expert ids to a result.
-func (r *expertWriter) addToResult(result *Result) {
-	result.Experts, result.routeTablePaths = len(r.expertsByNode), r.routeTables.usedPaths
+func (w *expertWriter) addToResult(result *Result) {
+	result.Experts, result.routeTablePaths = len(w.expertsByNode), w.routeTables.usedPaths
 
 	// If no table came at all and the wait was not cancelled, the server probably writes none, so nothing counts as
 	// lost.
-	if r.routeTables.numMissing > 0 && (len(r.routeTables.usedPaths) > 0 || r.routeTables.waitCancelled) {
-		result.Partial += r.routeTables.numMissing
+	if w.routeTables.numMissing > 0 && (len(w.routeTables.usedPaths) > 0 || w.routeTables.waitCancelled) {
+		result.Partial += w.routeTables.numMissing
 		result.Incomplete = append(result.Incomplete, fmt.Sprintf(
 			"the expert ids of %s did not arrive in --routes-dir in time",
-			human.Plural(r.routeTables.numMissing, "call")))
-	} else if r.routeTables.numMissing > 0 {
+			human.Plural(w.routeTables.numMissing, "call")))
+	} else if w.routeTables.numMissing > 0 {
 		result.Notes = append(result.Notes,
 			"--routes-dir has no expert ids of these calls: start the server with REPRISE_RECORD_ROUTES=all")
 	}
 
-	result.ImpossibleExperts = r.numImpossibleRows
-	if r.numImpossibleRows > 0 {
+	result.ImpossibleExperts = w.numImpossibleRows
+	if w.numImpossibleRows > 0 {
 		result.Notes = append(result.Notes,
-			"the experts of "+human.Plural(r.numImpossibleRows, "token")+
+			"the experts of "+human.Plural(w.numImpossibleRows, "token")+
 				" are recorded as unknown: the server named one expert twice, which no router does")
 	}
 
-	if len(r.nodeErrors) > 0 {
-		result.Partial += len(r.nodeErrors)
-		firstFailure := usererr.Of(r.nodeErrors[0]).Statement()
+	if len(w.nodeErrors) > 0 {
+		result.Partial += len(w.nodeErrors)
+		firstFailure := usererr.Of(w.nodeErrors[0]).Statement()
 		result.Incomplete = append(result.Incomplete,
 			fmt.Sprintf("the expert ids of %s are left out (first: %s)",
-				human.Plural(len(r.nodeErrors), "call"), firstFailure))
+				human.Plural(len(w.nodeErrors), "call"), firstFailure))
 	}
 }
 
 // addCall writes the rows that a call does not inherit. Unusable rows are skipped.
-func (r *expertWriter) addCall(node *trace.Node, c *graph.Call) {
+func (w *expertWriter) addCall(node *trace.Node, c *graph.Call) {
 	// The prompt starts with Keep tokens of the call that it extends, and inherits their experts as far as they are
 	// known.
-	from := min(r.expertPrefixBySeq[c.Extends], node.Keep)
-	r.expertPrefixBySeq[c.Seq] = from
+	from := min(w.expertPrefixBySeq[c.Extends], node.Keep)
+	w.expertPrefixBySeq[c.Seq] = from
 
-	newRows, err := r.knownRows(c, int(from), experts.Positions(node))
+	newRows, err := w.knownRows(c, int(from), experts.Positions(node))
 	hasIDs := newRows != nil && (from > 0 || newRows.Known() > 0)
 	if hasIDs {
-		err = r.out.Add(node.ID, newRows)
+		err = w.out.Add(node.ID, newRows)
 	}
 	if err != nil {
-		r.nodeErrors = append(r.nodeErrors, fmt.Errorf("%s: %w", node.ID, err))
+		w.nodeErrors = append(w.nodeErrors, fmt.Errorf("%s: %w", node.ID, err))
 		return
 	}
 
 	if newRows == nil {
-		if c.Outcome == journal.Done && r.routeTables.dir != "" {
-			r.routeTables.numMissing++
+		if c.Outcome == journal.Done && w.routeTables.dir != "" {
+			w.routeTables.numMissing++
 		}
 		return
 	}
 
-	dropped := r.routeTables.impossibleByResponse[c.Response]
+	dropped := w.routeTables.impossibleByResponse[c.Response]
 	if c.Experts != nil {
 		dropped = int(c.Experts.Impossible)
 	}
-	r.numImpossibleRows += min(dropped, newRows.Rows-newRows.Known()) // earlier calls may have supplied the others
+	w.numImpossibleRows += min(dropped, newRows.Rows-newRows.Known()) // earlier calls may have supplied the others
 	if !hasIDs {
 		return
 	}
 
 	holes := newRows.Holes(from)
-	r.expertsByNode[node.ID] = &trace.Experts{Key: node.ID, From: from, Holes: holes}
+	w.expertsByNode[node.ID] = &trace.Experts{Key: node.ID, From: from, Holes: holes}
 
 	// Later calls can inherit experts only up to the first hole.
-	r.expertPrefixBySeq[c.Seq] += int32(newRows.Rows)
+	w.expertPrefixBySeq[c.Seq] += int32(newRows.Rows)
 	if len(holes) > 0 {
-		r.expertPrefixBySeq[c.Seq] = holes[0][0]
+		w.expertPrefixBySeq[c.Seq] = holes[0][0]
 	}
 }
 
 // knownRows returns the known expert ids of a call's positions [from, to), or nil. A server reports no experts for
 // cached tokens, so holes are filled from the earlier call with the same prefix (IDs.Base), then from that call's base,
 // and so on.
-func (r *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, error) {
-	reported, firstPos, err := r.reportedRows(c)
+func (w *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, error) {
+	reported, firstPos, err := w.reportedRows(c)
 	if reported == nil || err != nil {
 		return nil, err
 	}
 
 	to = min(to, firstPos+reported.Rows)
 	merged := experts.NewTable(max(0, to-from), reported.Layers, reported.TopK)
-	for range r.callsBySeq { // bounded, in case a damaged journal has a cycle
+	for range w.callsBySeq { // bounded, in case a damaged journal has a cycle
 		if err := merged.Fill(reported, firstPos-from, to-from); err != nil {
 			return nil, err
 		}
@@ -174,12 +174,12 @@ func (r *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, e
 
 		// The base can fill only the prefix that it shares, and is needed only while that prefix has holes.
 		to = min(to, int(c.IDs.Keep))
-		c = r.callsBySeq[c.IDs.Base]
+		c = w.callsBySeq[c.IDs.Base]
 		if c == nil || to <= from || merged.Slice(0, to-from).Known() == to-from {
 			break
 		}
 
-		reported, firstPos, err = r.reportedRows(c)
+		reported, firstPos, err = w.reportedRows(c)
 		if err != nil {
 			return nil, err
 		}
@@ -192,18 +192,18 @@ func (r *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, e
 
 // reportedRows returns the rows that the server gave for a call itself, or nil, and the position of the first row. The
 // rows come from the call's response, or else from the plug-in's files.
-func (r *expertWriter) reportedRows(c *graph.Call) (rows *experts.Table, firstPos int, err error) {
+func (w *expertWriter) reportedRows(c *graph.Call) (rows *experts.Table, firstPos int, err error) {
 	if c.Experts == nil {
-		rows, err = r.routeTables.awaitTable(c.Response)
+		rows, err = w.routeTables.awaitTable(c.Response)
 		return rows, 0, err
 	}
-	rows, err = r.readBlobRows(c.Experts)
+	rows, err = w.readBlobRows(c.Experts)
 	return rows, int(c.Experts.From), err
 }
 
 // readBlobRows reads rows from the journal's blob file.
-func (r *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, error) {
-	info, err := r.blobs.Stat()
+func (w *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, error) {
+	info, err := w.blobs.Stat()
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,7 @@ func (r *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, er
 	}
 
 	packed := make([]byte, 2*int64(stored.Rows)*rowLen)
-	if _, err := r.blobs.ReadAt(packed, stored.Offset); err != nil {
+	if _, err := w.blobs.ReadAt(packed, stored.Offset); err != nil {
 		return nil, err
 	}
 	if stored.Checksum != 0 && stored.Checksum != linelog.Checksum(packed) {

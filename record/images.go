@@ -60,7 +60,7 @@ func (p promptImages) embedDigests(prompt []uint32) (marked []uint32, numPlaceho
 func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
 	const minRunTokens = 4
 	runsByID, tokensByID := map[uint32][]idRun{}, map[uint32]int{}
-	var order []uint32 // of the ids that have runs
+	var runIDs []uint32 // of the ids that have runs
 	var longest idRun
 
 	for r := (idRun{}); r.to < len(prompt); r.from = r.to {
@@ -72,7 +72,7 @@ func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
 			continue
 		}
 
-		order = append(order, id)
+		runIDs = append(runIDs, id)
 		runsByID[id] = append(runsByID[id], r)
 		tokensByID[id] += r.to - r.from
 		if r.to-r.from > longest.to-longest.from {
@@ -80,8 +80,8 @@ func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
 		}
 	}
 
-	if i := slices.IndexFunc(order, func(id uint32) bool { return tokensByID[id] == int(p.Tokens) }); i >= 0 {
-		return runsByID[order[i]]
+	if i := slices.IndexFunc(runIDs, func(id uint32) bool { return tokensByID[id] == int(p.Tokens) }); i >= 0 {
+		return runsByID[runIDs[i]]
 	}
 	return runsByID[prompt[longest.from]]
 }

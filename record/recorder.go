@@ -72,26 +72,26 @@ type Counts struct {
 }
 
 // New starts a recording. Its journal is created at once.
-func New(o Options) (*Recorder, error) {
-	if err := o.Validate(); err != nil {
+func New(opts Options) (*Recorder, error) {
+	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
 
 	start := &journal.Start{
-		Upstream: redactedURL(o.Upstream), Started: time.Now().UTC().Format(time.RFC3339),
-		Redacted: o.Redact, PauseTool: o.PauseTool,
+		Upstream: redactedURL(opts.Upstream), Started: time.Now().UTC().Format(time.RFC3339),
+		Redacted: opts.Redact, PauseTool: opts.PauseTool,
 	}
-	if o.Tokenizer != nil {
-		start.Tokenizer, start.Template = o.Tokenizer.Digest(), o.Tokenizer.TemplateDigest()
+	if opts.Tokenizer != nil {
+		start.Tokenizer, start.Template = opts.Tokenizer.Digest(), opts.Tokenizer.TemplateDigest()
 	}
 
-	w, err := journal.Create(o.Journal, start)
+	w, err := journal.Create(opts.Journal, start)
 	if err != nil {
 		return nil, err
 	}
-	w.Hide(urlSecrets(o.Upstream)...)
+	w.Hide(urlSecrets(opts.Upstream)...)
 
-	r := newRecorder(o, w)
+	r := newRecorder(opts, w)
 	r.serverSurvey = newServerSurvey(r)
 
 	// The server's capabilities are fetched now, so that the first calls can use them.
@@ -104,25 +104,25 @@ func New(o Options) (*Recorder, error) {
 }
 
 // newRecorder returns a recorder that can look up ids, but not yet forward requests.
-func newRecorder(o Options, w *journal.Writer) *Recorder {
-	if o.Log == nil {
-		o.Log = func(string) {}
+func newRecorder(opts Options, w *journal.Writer) *Recorder {
+	if opts.Log == nil {
+		opts.Log = func(string) {}
 	}
-	o.Ask, o.MaxCallBytes = cmp.Or(o.Ask, AskAuto), cmp.Or(o.MaxCallBytes, DefaultMaxCallBytes)
-	if o.Transport == nil {
-		o.Transport = newTransport()
+	opts.Ask, opts.MaxCallBytes = cmp.Or(opts.Ask, AskAuto), cmp.Or(opts.MaxCallBytes, DefaultMaxCallBytes)
+	if opts.Transport == nil {
+		opts.Transport = newTransport()
 	}
 
 	r := &Recorder{
-		opts:      o,
+		opts:      opts,
 		journal:   w,
 		startTime: time.Now(),
 		salt:      randomUint64(),
-		deltas:    newDeltaEncoder(filepath.Dir(o.Journal), o.Redact),
+		deltas:    newDeltaEncoder(filepath.Dir(opts.Journal), opts.Redact),
 	}
 	r.backgroundCtx, r.cancelBackground = context.WithCancel(context.Background())
 	r.trafficCtx, r.cancelTraffic = context.WithCancel(r.backgroundCtx)
-	r.memoryBudget.available.Store(inFlightBudgetFactor * int64(o.MaxCallBytes))
+	r.memoryBudget.available.Store(inFlightBudgetFactor * int64(opts.MaxCallBytes))
 	r.capabilities = &capabilityCache{recorder: r}
 	r.idResolver = newIDResolver(r)
 	return r

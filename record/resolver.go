@@ -43,12 +43,12 @@ type queuedLookup struct {
 }
 
 func newIDResolver(r *Recorder) *idResolver {
-	s := &idResolver{recorder: r, tokenizers: &tokenizers{recorder: r}, backlog: newLookupBacklog(r)}
-	s.wake.L = &s.mu
+	resolver := &idResolver{recorder: r, tokenizers: &tokenizers{recorder: r}, backlog: newLookupBacklog(r)}
+	resolver.wake.L = &resolver.mu
 	for range resolverWorkers {
-		s.workers.Go(s.runWorker)
+		resolver.workers.Go(resolver.runWorker)
 	}
-	return s
+	return resolver
 }
 
 func (r *idResolver) pendingCount() int {
@@ -237,10 +237,10 @@ func (r *idResolver) findIDs(lookup *idLookup) (ids tokenIDs, hasNewIDs bool) {
 }
 
 // LookUp finds the ids of the calls that wait in the journal of an ended recording, and adds them to
-// it. It asks o.Upstream with the credentials in header, unless o.IDs is [IDsLocal], and then
-// o.Tokenizer. It stops when ctx ends.
-func LookUp(ctx context.Context, o Options, header http.Header) error {
-	j, err := journal.Open(o.Journal, nil)
+// it. It asks opts.Upstream with the credentials in header, unless opts.IDs is [IDsLocal], and then
+// opts.Tokenizer. It stops when ctx ends.
+func LookUp(ctx context.Context, opts Options, header http.Header) error {
+	j, err := journal.Open(opts.Journal, nil)
 	if err != nil {
 		return err
 	}
@@ -251,11 +251,11 @@ func LookUp(ctx context.Context, o Options, header http.Header) error {
 		return nil
 	}
 
-	w, err := journal.Reopen(o.Journal, j)
+	writer, err := journal.Reopen(opts.Journal, j)
 	if err != nil {
 		return err
 	}
-	r := newRecorder(o, w)
+	r := newRecorder(opts, writer)
 	defer r.deltas.close()
 
 	// The resolver runs its final retries when it is closed.
@@ -266,8 +266,8 @@ func LookUp(ctx context.Context, o Options, header http.Header) error {
 	r.idResolver.mu.Unlock()
 	r.idResolver.close(ctx)
 
-	if err := w.Close(); err != nil {
-		return notWrittenError{fmt.Errorf("%s: %w", o.Journal, err)}
+	if err := writer.Close(); err != nil {
+		return notWrittenError{fmt.Errorf("%s: %w", opts.Journal, err)}
 	}
 	return nil
 }

@@ -61,18 +61,18 @@ type tappedBody struct {
 
 // Read forwards the next chunk and parses the previous one, which the client already has, so parsing delays no chunk.
 // Only the last chunk is held until the call is in the journal, so a call that the client has in full survives a kill.
-func (w *tappedBody) Read(p []byte) (int, error) {
-	c := w.call
+func (b *tappedBody) Read(p []byte) (int, error) {
+	c := b.call
 	c.parsePending()
-	n, err := w.body.Read(p)
+	n, err := b.body.Read(p)
 	if n > 0 {
 		c.pendingChunkMs = c.recorder.nowMs()
 		c.pendingChunk = append(c.pendingChunk[:0], p[:n]...)
 	}
 
 	// The last byte of a Content-Length ends the body, even if EOF would only come with the next read.
-	w.remainingBytes -= int64(n)
-	if w.remainingBytes == 0 && err == nil {
+	b.remainingBytes -= int64(n)
+	if b.remainingBytes == 0 && err == nil {
 		err = io.EOF
 	}
 	if err == nil {
@@ -83,14 +83,14 @@ func (w *tappedBody) Read(p []byte) (int, error) {
 	switch {
 	case errors.Is(err, io.EOF):
 		c.reachedEOF = true
-	case w.ctx.Err() == nil:
+	case b.ctx.Err() == nil:
 		c.abortReason = "broken_off"
 	}
 	c.finish()
 	return n, err
 }
 
-func (w *tappedBody) Close() error { return w.body.Close() }
+func (b *tappedBody) Close() error { return b.body.Close() }
 
 // releaseBuffers frees the response buffers once the call has ended.
 func (c *call) releaseBuffers() {

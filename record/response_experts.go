@@ -15,21 +15,21 @@ import (
 // storeExperts stores the MoE expert ids of a response in the blob file, one row for each token position. It skips the
 // positions before from, which earlier calls have stored. expertPrefix is the number of leading positions whose experts
 // are now known; the first unknown position, a hole, ends them.
-func (c *call) storeExperts(from, promptTokens, outputTokens int) (stored *journal.Experts, expertPrefix int) {
+func (c *call) storeExperts(fromPos, promptTokens, outputTokens int) (stored *journal.Experts, expertPrefix int) {
 	hasExperts := len(c.reply.Experts) > 0 || c.reply.FlatExperts != ""
 	if !hasExperts || c.request == nil {
-		return nil, from
+		return nil, fromPos
 	}
 
 	table, err := c.expertTable(promptTokens, outputTokens)
 	if err != nil {
 		c.recorder.opts.Log("expert ids of a call are left out: " + usererr.Of(err).Statement())
-		return nil, from
+		return nil, fromPos
 	}
 
-	from = min(from, table.Rows)
-	numImpossible := dropImpossible(table, from)
-	newRows := table.Slice(from, table.Rows)
+	fromPos = min(fromPos, table.Rows)
+	numImpossible := dropImpossible(table, fromPos)
+	newRows := table.Slice(fromPos, table.Rows)
 
 	packed := make([]byte, 0, 2*len(newRows.IDs))
 	for _, id := range newRows.IDs {
@@ -37,16 +37,16 @@ func (c *call) storeExperts(from, promptTokens, outputTokens int) (stored *journ
 	}
 	offset, ok := c.recorder.journal.Blob(packed)
 	if !ok {
-		return nil, from
+		return nil, fromPos
 	}
 
 	expertPrefix = table.Rows
-	if holes := newRows.Holes(int32(from)); len(holes) > 0 {
+	if holes := newRows.Holes(int32(fromPos)); len(holes) > 0 {
 		expertPrefix = int(holes[0][0])
 	}
 	return &journal.Experts{
 		Offset:     offset,
-		From:       int32(from),
+		From:       int32(fromPos),
 		Rows:       int32(newRows.Rows),
 		Layers:     int32(table.Layers),
 		TopK:       int32(table.TopK),
@@ -92,8 +92,8 @@ func (c *call) expertTable(promptTokens, outputTokens int) (*experts.Table, erro
 
 // dropImpossible turns impossible choices, in which one layer names an expert twice, into holes. It returns how many
 // rows from a position on have lost an id.
-func dropImpossible(t *experts.Table, from int) (rows int) {
-	after := t.Slice(from, t.Rows)
+func dropImpossible(t *experts.Table, fromRow int) (rows int) {
+	after := t.Slice(fromRow, t.Rows)
 	before := *after
 	before.IDs = slices.Clone(after.IDs)
 	t.DropImpossible()

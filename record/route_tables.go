@@ -33,14 +33,14 @@ type routeTableReader struct {
 }
 
 // awaitTable returns the table for a response id. It polls for the file, and returns nil if that does not come in time.
-func (t *routeTableReader) awaitTable(responseID string) (*experts.Table, error) {
-	if t.dir == "" || responseID == "" {
+func (r *routeTableReader) awaitTable(responseID string) (*experts.Table, error) {
+	if r.dir == "" || responseID == "" {
 		return nil, nil
 	}
 
 	for {
 		for _, suffix := range []string{"", "-0", "_0"} { // how vLLM numbers prompts of one request
-			path := filepath.Join(t.dir, tableName(responseID+suffix)+".npy")
+			path := filepath.Join(r.dir, tableName(responseID+suffix)+".npy")
 			data, err := os.ReadFile(path)
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
@@ -53,22 +53,22 @@ func (t *routeTableReader) awaitTable(responseID string) (*experts.Table, error)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", path, err)
 			}
-			t.impossibleByResponse[responseID] = dropImpossible(table, 0)
-			t.usedPaths = append(t.usedPaths, path)
+			r.impossibleByResponse[responseID] = dropImpossible(table, 0)
+			r.usedPaths = append(r.usedPaths, path)
 			return table, nil
 		}
 
 		timeout := firstTableTimeout
-		if t.usedPaths != nil {
+		if r.usedPaths != nil {
 			timeout = laterTablesTimeout
 		}
-		if time.Since(t.waitStart) > timeout {
+		if time.Since(r.waitStart) > timeout {
 			return nil, nil
 		}
 
 		select {
-		case <-t.cancel:
-			t.waitCancelled = true
+		case <-r.cancel:
+			r.waitCancelled = true
 			return nil, nil
 		case <-time.After(20 * time.Millisecond):
 		}

@@ -127,15 +127,15 @@ func (p BucketScore) scoreBucket(r *Request, v BucketView, penalty, load float64
 	return scored
 }
 
-// ranksBefore reports whether w ranks ahead of o.
-func (w scoredBucket) ranksBefore(o scoredBucket) bool {
+// ranksBefore reports whether b ranks ahead of other.
+func (b scoredBucket) ranksBefore(other scoredBucket) bool {
 	switch {
-	case w.score != o.score:
-		return w.score < o.score
-	case w.penalty != o.penalty:
-		return w.penalty < o.penalty
-	case w.load != o.load:
-		return w.load < o.load
+	case b.score != other.score:
+		return b.score < other.score
+	case b.penalty != other.penalty:
+		return b.penalty < other.penalty
+	case b.load != other.load:
+		return b.load < other.load
 	}
-	return w.id < o.id
+	return b.id < other.id
 }

@@ -42,7 +42,7 @@ type cacheAware struct {
 	lastEvictionTick   float64 // intervals that had passed at the last eviction
 
 	// Scratch: the least loaded targets, the holders, and the least loaded among the holders.
-	lightest, holders, lightestHolders minTargets
+	leastLoadedTargets, holders, leastLoadedHolders minTargets
 }
 
 // Characters per token in the gateways' trees. vllm-router writes a token id as 8 characters. The others
@@ -81,7 +81,7 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 	p.evictIfDue(nowMs)
 	p.index.match(r.Prompt, math.MaxInt, v.Len())
 
-	p.lightest.reset()
+	p.leastLoadedTargets.reset()
 	p.holders.reset()
 	maxLoad := 0.0
 	loadSum := 0.0
@@ -91,7 +91,7 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 		maxLoad = max(maxLoad, load)
 		loadSum = loadSum + load
 		numTargets = numTargets + 1
-		p.lightest.offer(i, load)
+		p.leastLoadedTargets.offer(i, load)
 		p.holders.offer(i, -p.index.matchFraction(i)) // negated, because the lowest offer wins
 		r.Decision.Observe(i, Observed{Match: p.index.matchFraction(i)})
 	}
@@ -100,7 +100,7 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 	}
 
 	c := Choice{Row: r.Row}
-	minLoad := p.lightest.minValue
+	minLoad := p.leastLoadedTargets.minValue
 	bestMatch := -p.holders.minValue
 	imbalanced := maxLoad-minLoad > float64(p.BalanceAbsThreshold) && maxLoad > p.BalanceRelThreshold*minLoad
 	switch {
@@ -130,7 +130,7 @@ func openRequests(v View, target int) float64 {
 	return float64(l.Waiting + l.Running)
 }
 
-func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.lightest.targets) }
+func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.leastLoadedTargets.targets) }
 
 // breakTie picks one of equally loaded targets. smg draws one; the other gateways take the first, by Rust's min_by_key.
 func (p *cacheAware) breakTie(targets []int32) int32 {
@@ -149,11 +149,11 @@ func (p *cacheAware) firstHolder() int32 {
 }
 
 func (p *cacheAware) leastLoadedHolder(v View) int32 {
-	p.lightestHolders.reset()
+	p.leastLoadedHolders.reset()
 	for _, i := range p.holders.targets {
-		p.lightestHolders.offer(int(i), openRequests(v, int(i)))
+		p.leastLoadedHolders.offer(int(i), openRequests(v, int(i)))
 	}
-	return p.breakTie(p.lightestHolders.targets)
+	return p.breakTie(p.leastLoadedHolders.targets)
 }
 
 // isOverloaded reports whether smg passes over a holder with that load. The load must exceed the mean both by the

@@ -87,8 +87,8 @@ func (c *InstanceCandidate) appendTo(j *jsonWriter) {
 
 // jsonWriter appends the fields of a JSON object to a buffer.
 type jsonWriter struct {
-	buf    []byte
-	isLive bool // a decision among real servers, whose counts are unknown
+	buf          []byte
+	isLiveReplay bool // a decision among real servers, whose counts are unknown
 }
 
 // writeComma separates an element from the one before it.
@@ -116,7 +116,7 @@ func (j *jsonWriter) writeInt(key string, v int64) {
 
 // writeServerCount writes a count that only a server knows, or null in a decision among real servers.
 func (j *jsonWriter) writeServerCount(key string, v int64) {
-	if j.isLive {
+	if j.isLiveReplay {
 		j.writeNull(key)
 		return
 	}

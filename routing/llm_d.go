@@ -218,8 +218,8 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 // queueDepth returns a target's queue length: the scraped one or, if more, the requests in flight that were not running
 // at the scrape (Detector.queueDepth).
 func (p *baselineProfile) queueDepth(target int32) int {
-	s := &p.gauges[target]
-	return max(s.waiting, p.inFlight[target]-s.running)
+	gauges := &p.gauges[target]
+	return max(gauges.waiting, p.inFlight[target]-gauges.running)
 }
 
 // unmatchedTokens returns the tokens of the request beyond a target's match. A partial block counts in full.

@@ -83,26 +83,26 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 	clear(p.matchByTarget)
 	p.path, p.matchedTokens = p.path[:0], 0
 
-	commonTokens := 0 // leading tokens that the prompt shares with s.prompt
-	var s *segment    // nil is the root
-	// Descend for as long as the prompt goes on and has matched the whole of s.
-	for p.matchedTokens < p.promptTokens && (s == nil || p.matchedTokens == s.to) {
-		if p.matchedTokens < commonTokens && s.nextSharesPrompt() { // the last comparison covers the child, as for a session's earlier turns
-			s = s.next
+	commonTokens := 0 // leading tokens that the prompt shares with seg.prompt
+	var seg *segment  // nil is the root
+	// Descend for as long as the prompt goes on and has matched the whole of seg.
+	for p.matchedTokens < p.promptTokens && (seg == nil || p.matchedTokens == seg.to) {
+		if p.matchedTokens < commonTokens && seg.nextSharesPrompt() { // the last comparison covers the child, as for a session's earlier turns
+			seg = seg.next
 		} else {
-			s = p.children[p.childKey(s, p.prompt, p.matchedTokens)]
-			if s == nil {
+			seg = p.children[p.childKey(seg, p.prompt, p.matchedTokens)]
+			if seg == nil {
 				return
 			}
 			p.runs[0].Set(prompt, 0)
-			p.runs[1].Set(s.prompt, 0)
+			p.runs[1].Set(seg.prompt, 0)
 			commonTokens = p.runs[0].Mismatch(
-				&p.runs[1], s.from+p.unitTokens, p.promptTokens) / p.unitTokens * p.unitTokens
+				&p.runs[1], seg.from+p.unitTokens, p.promptTokens) / p.unitTokens * p.unitTokens
 		}
 
-		p.path = append(p.path, s)
-		p.matchedTokens = min(s.to, commonTokens)
-		for _, h := range s.holds {
+		p.path = append(p.path, seg)
+		p.matchedTokens = min(seg.to, commonTokens)
+		for _, h := range seg.holds {
 			p.matchByTarget[h.target] = targetMatch{min(h.to, p.matchedTokens), h.firstPrompt}
 		}
 	}
@@ -152,27 +152,27 @@ func (p *promptIndex) add(target int32) {
 	// first.
 	list := p.lruListFor(target)
 	var next *segment
-	for _, s := range slices.Backward(p.path) {
-		s.prompt = p.prompt
-		s.next = next
-		next = s
+	for _, seg := range slices.Backward(p.path) {
+		seg.prompt = p.prompt
+		seg.next = next
+		next = seg
 
-		i := slices.IndexFunc(s.holds, func(h *segmentHold) bool { return h.target == target })
+		i := slices.IndexFunc(seg.holds, func(h *segmentHold) bool { return h.target == target })
 		if i < 0 {
-			i = len(s.holds)
-			s.holds = append(s.holds, &segmentHold{
-				segment:     s,
+			i = len(seg.holds)
+			seg.holds = append(seg.holds, &segmentHold{
+				segment:     seg,
 				target:      target,
-				to:          s.from,
+				to:          seg.from,
 				firstPrompt: p.numSent,
 			})
 		} else {
-			s.holds[i].unlink()
+			seg.holds[i].unlink()
 		}
 
-		h := s.holds[i]
-		list.tokens += s.to - h.to
-		h.to = s.to
+		h := seg.holds[i]
+		list.tokens += seg.to - h.to
+		h.to = seg.to
 		h.linkAfter(list.ring.older)
 	}
 }
@@ -246,11 +246,11 @@ func (p *promptIndex) dropRemovedWorker(c Change) {
 }
 
 // shortenHold lets a hold end at position to, and removes it if nothing is left.
-func (p *promptIndex) shortenHold(list *lruList, h *segmentHold, to int) {
-	list.tokens -= h.to - to
-	h.to = to
+func (p *promptIndex) shortenHold(list *lruList, h *segmentHold, end int) {
+	list.tokens -= h.to - end
+	h.to = end
 	s := h.segment
-	if to > s.from {
+	if end > s.from {
 		return
 	}
 

@@ -18,18 +18,18 @@ type rankedTarget[K cmp.Ordered] struct {
 }
 
 // rankTargets ranks the targets that take requests. The result is valid until the next call.
-func (o *ranking[K]) rankTargets(v View, key func(target int) K) []int32 {
-	o.entries, o.ids = o.entries[:0], o.ids[:0]
+func (r *ranking[K]) rankTargets(v View, key func(target int) K) []int32 {
+	r.entries, r.ids = r.entries[:0], r.ids[:0]
 	for i := range Candidates(v) {
-		o.entries = append(o.entries, rankedTarget[K]{key(i), int32(i)})
+		r.entries = append(r.entries, rankedTarget[K]{key(i), int32(i)})
 	}
-	slices.SortFunc(o.entries, func(a, b rankedTarget[K]) int {
+	slices.SortFunc(r.entries, func(a, b rankedTarget[K]) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id))
 	})
-	for _, p := range o.entries {
-		o.ids = append(o.ids, p.id)
+	for _, entry := range r.entries {
+		r.ids = append(r.ids, entry.id)
 	}
-	return o.ids
+	return r.ids
 }
 
 // loadRanking ranks targets by load.

@@ -69,34 +69,34 @@ var (
 // registry holds policies by name.
 type registry[New any] []Policy[New]
 
-func (g *registry[New]) add(p Policy[New]) {
-	if g.find(p.Mode) != nil {
+func (r *registry[New]) add(p Policy[New]) {
+	if r.find(p.Mode) != nil {
 		panic("routing: duplicate policy " + p.Mode)
 	}
 	parameter.Of(p.Parameters) // panics on an invalid struct, now rather than in a run
-	*g = append(*g, p)
-	slices.SortFunc(*g, func(a, b Policy[New]) int {
+	*r = append(*r, p)
+	slices.SortFunc(*r, func(a, b Policy[New]) int {
 		return cmp.Compare(a.Mode, b.Mode)
 	})
 }
 
 // listPolicies returns all policies but [Program].
-func (g registry[New]) listPolicies() []Policy[New] {
-	return slices.DeleteFunc(slices.Clone(g), func(p Policy[New]) bool { return p.Mode == Program })
+func (r registry[New]) listPolicies() []Policy[New] {
+	return slices.DeleteFunc(slices.Clone(r), func(p Policy[New]) bool { return p.Mode == Program })
 }
 
 // find returns the named policy, or nil.
-func (g registry[New]) find(mode string) *Policy[New] {
-	for i := range g {
-		if g[i].Mode == mode {
-			return &g[i]
+func (r registry[New]) find(mode string) *Policy[New] {
+	for i := range r {
+		if r[i].Mode == mode {
+			return &r[i]
 		}
 	}
 	return nil
 }
 
-func (g registry[New]) mustFind(mode string) *Policy[New] {
-	p := g.find(mode)
+func (r registry[New]) mustFind(mode string) *Policy[New] {
+	p := r.find(mode)
 	if p == nil {
 		panic("routing: unknown policy " + mode)
 	}
@@ -104,12 +104,12 @@ func (g registry[New]) mustFind(mode string) *Policy[New] {
 }
 
 // checkMode records a problem unless a policy has that name.
-func (g registry[New]) checkMode(mode string, p *setting.Problems) {
+func (r registry[New]) checkMode(mode string, p *setting.Problems) {
 	var known []string
-	for _, listed := range g.listPolicies() {
+	for _, listed := range r.listPolicies() {
 		known = append(known, listed.Mode)
 	}
-	if g.find(mode) == nil {
+	if r.find(mode) == nil {
 		unknown := usererr.Unknown(usererr.This, "router", mode, known).
 			Remedy("To list the routers, run: reprise catalog routers")
 		p.Add(invalid.Setting("mode", mode, unknown))
@@ -118,14 +118,14 @@ func (g registry[New]) checkMode(mode string, p *setting.Problems) {
 
 // unmetNeedsError returns a message if the named policy needs something in missing, or nil. It lists the policies that
 // do not.
-func (g registry[New]) unmetNeedsError(mode string, missing Needs, needs func(*Policy[New]) Needs) *usererr.Error {
-	unmet := needs(g.mustFind(mode)) & missing
+func (r registry[New]) unmetNeedsError(mode string, missing Needs, needs func(*Policy[New]) Needs) *usererr.Error {
+	unmet := needs(r.mustFind(mode)) & missing
 	if unmet == 0 {
 		return nil
 	}
 
 	var modes []string
-	for _, p := range g.listPolicies() {
+	for _, p := range r.listPolicies() {
 		if needs(&p)&missing == 0 {
 			modes = append(modes, p.Mode)
 		}

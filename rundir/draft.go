@@ -172,9 +172,9 @@ func (d *Draft) File(name string) (*File, error) {
 // Close flushes all files, adds run.json and summary.json, and then renames the files into place.
 // An error leaves no temporary files. It also leaves an earlier run intact, or names the folder that has
 // the new one.
-func (d *Draft) Close(info *Info, s *metrics.Summary) error {
+func (d *Draft) Close(info *Info, summary *metrics.Summary) error {
 	info.Schema, info.Version = InfoSchema, InfoVersion
-	err := errors.Join(d.writeJSON(SummaryFile, s), d.writeJSON(InfoFile, info))
+	err := errors.Join(d.writeJSON(SummaryFile, summary), d.writeJSON(InfoFile, info))
 	for _, flush := range d.flushFuncs {
 		flush()
 	}
@@ -193,7 +193,7 @@ func (d *Draft) Close(info *Info, s *metrics.Summary) error {
 		err = d.checkUnchanged()
 	}
 	if err == nil && d.protectsOldRun {
-		err = d.publishBeside(isFinished(info, &s.Accounting))
+		err = d.publishBeside(isFinished(info, &summary.Accounting))
 	} else if err == nil {
 		err = d.publish()
 	}

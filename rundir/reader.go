@@ -51,103 +51,103 @@ func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReade
 		return nil, err
 	}
 
-	in := &RequestReader{csv: csv, fileName: name, buckets: buckets, close: func() error { return nil }}
-	in.columns = make([]*column, len(csv.Names))
+	reader := &RequestReader{csv: csv, fileName: name, buckets: buckets, close: func() error { return nil }}
+	reader.columns = make([]*column, len(csv.Names))
 	for i := range commonColumns {
 		index := csv.Column(commonColumns[i].name)
 		if index < 0 {
 			return nil, table.MissingColumn(commonColumns[i].name).At(name + ":1")
 		}
-		in.columns[index] = &commonColumns[i]
+		reader.columns[index] = &commonColumns[i]
 	}
 
 	for i := range liveColumns {
 		if index := csv.Column(liveColumns[i].name); index >= 0 {
-			in.columns[index], in.hasLiveColumns = &liveColumns[i], true
+			reader.columns[index], reader.hasLiveColumns = &liveColumns[i], true
 		}
 	}
 	for i := range partColumns {
 		if index := csv.Column(partColumns[i].name); index >= 0 {
-			in.columns[index], in.hasPartColumns = &partColumns[i], true
+			reader.columns[index], reader.hasPartColumns = &partColumns[i], true
 		}
 	}
 	for _, c := range slices.Concat(handoffColumns, speculationColumns, fleetColumns, faultColumns,
 		tierColumns, storeColumns, imageColumns, classColumns) {
 		if index := csv.Column(c.name); index >= 0 {
-			in.columns[index] = &c
+			reader.columns[index] = &c
 		}
 	}
-	return in, nil
+	return reader, nil
 }
 
 // Close closes the underlying file, if any.
-func (in *RequestReader) Close() error { return in.close() }
+func (rr *RequestReader) Close() error { return rr.close() }
 
-// Next reads the next line into r. It returns io.EOF at the end.
-func (in *RequestReader) Next(r *Record) error {
-	cells, err := in.csv.Next()
+// Next reads the next line into record. It returns io.EOF at the end.
+func (rr *RequestReader) Next(record *Record) error {
+	cells, err := rr.csv.Next()
 	if err != nil {
 		return err
 	}
 
 	// Loss and Images are parsed into scratch values, so that only the records that have them allocate.
-	*r = Record{Split: RequestParts{Present: in.hasPartColumns}}
-	in.scratchLoss, r.Loss = noLoss, &in.scratchLoss
-	r.Images = &in.scratchImages
-	if in.hasLiveColumns {
-		r.Live = new(LiveCall)
+	*record = Record{Split: RequestParts{Present: rr.hasPartColumns}}
+	rr.scratchLoss, record.Loss = noLoss, &rr.scratchLoss
+	record.Images = &rr.scratchImages
+	if rr.hasLiveColumns {
+		record.Live = new(LiveCall)
 	}
 
-	for i, c := range in.columns {
+	for i, c := range rr.columns {
 		if c == nil {
 			continue
 		}
-		if want := parseCell(in.csv.Header, cells[i], c.fieldPointer(r)); want != "" {
-			return in.cellError(i, c.name, cells[i], want)
+		if want := parseCell(rr.csv.Header, cells[i], c.fieldPointer(record)); want != "" {
+			return rr.cellError(i, c.name, cells[i], want)
 		}
 		if c.name == "bucket" {
-			r.Bucket = int32(slices.Index(in.buckets, r.BucketName))
-			if r.Bucket < 0 && r.BucketName != "" {
-				return in.cellError(i, c.name, r.BucketName, "a bucket of the run ("+usererr.Or(in.buckets)+")")
+			record.Bucket = int32(slices.Index(rr.buckets, record.BucketName))
+			if record.Bucket < 0 && record.BucketName != "" {
+				return rr.cellError(i, c.name, record.BucketName, "a bucket of the run ("+usererr.Or(rr.buckets)+")")
 			}
 		}
 	}
 
-	r.detachLoss()
-	r.detachImages()
+	record.detachLoss()
+	record.detachImages()
 
 	// A request that was admitted without a prefill instance ran in a bucket without P/D disaggregation.
-	if h := r.Handoff; h != nil && h.PrefillInstance < 0 && r.CachedTokens >= 0 {
-		r.Handoff = nil
+	if h := record.Handoff; h != nil && h.PrefillInstance < 0 && record.CachedTokens >= 0 {
+		record.Handoff = nil
 	}
 
 	// The file has no count of admissions, but cached_tokens is empty for a request that was never admitted.
-	if r.CachedTokens >= 0 {
-		r.Admissions = 1
+	if record.CachedTokens >= 0 {
+		record.Admissions = 1
 	} else {
-		r.CachedTokens, r.CachedMax = 0, 0
+		record.CachedTokens, record.CachedMax = 0, 0
 	}
 	return nil
 }
 
 // cellError returns the error for cell i of the current line.
-func (in *RequestReader) cellError(i int, field, value, want string) error {
-	return &CellError{in.fileName, in.csv.LineOf(i), field, value, want}
+func (rr *RequestReader) cellError(i int, field, value, want string) error {
+	return &CellError{rr.fileName, rr.csv.LineOf(i), field, value, want}
 }
 
 // parseCell sets a field from its cell. For an invalid cell it returns what was expected.
-func parseCell(h *table.Header, cell string, field any) (want string) {
+func parseCell(header *table.Header, cell string, field any) (want string) {
 	switch v := field.(type) {
 	case *float64:
-		return parseFloat(h, cell, v)
+		return parseFloat(header, cell, v)
 	case *int32:
-		return parseInt(h, cell, v)
+		return parseInt(header, cell, v)
 	case *optionalInt:
 		*v = -1
 		if cell == "" {
 			return ""
 		}
-		return parseInt(h, cell, (*int32)(v))
+		return parseInt(header, cell, (*int32)(v))
 	case *string:
 		*v = table.UnescapeFormula(string(textfile.ToUTF8([]byte(cell))))
 	case *metrics.Status:

@@ -156,15 +156,15 @@ func Later(dir string) (latestDir string) {
 
 // Replace moves the finished run or repetitions in from, a folder [Beside] dir, into dir, and deletes
 // those that were there. Where files can have two names, from stays whole until dir is.
-func Replace(dir, from string) error {
+func Replace(dir, sourceDir string) error {
 	err := removeRunFiles(dir)
 	if err == nil {
-		err = linkRunFiles(dir, from)
+		err = linkRunFiles(dir, sourceDir)
 	}
 	if err != nil {
-		return usererr.Of(err).Remedy("Take the new run from %s.", from)
+		return usererr.Of(err).Remedy("Take the new run from %s.", sourceDir)
 	}
-	return errors.Join(removeRunFiles(from), os.Remove(from))
+	return errors.Join(removeRunFiles(sourceDir), os.Remove(sourceDir))
 }
 
 // removeRunFiles deletes the files of a run and of its repetitions.
@@ -188,14 +188,14 @@ func removeRunFiles(dir string) error {
 }
 
 // linkRunFiles gives the files in from a name in dir, run.json last.
-func linkRunFiles(dir, from string) error {
-	entries, err := os.ReadDir(from)
+func linkRunFiles(dir, sourceDir string) error {
+	entries, err := os.ReadDir(sourceDir)
 	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == InfoFile }); i >= 0 {
 		entries[i], entries[len(entries)-1] = entries[len(entries)-1], entries[i]
 	}
 
 	for _, e := range entries {
-		source, target := filepath.Join(from, e.Name()), filepath.Join(dir, e.Name())
+		source, target := filepath.Join(sourceDir, e.Name()), filepath.Join(dir, e.Name())
 		switch {
 		case err != nil:
 		case e.IsDir():

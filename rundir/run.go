@@ -30,9 +30,9 @@ func Open(dir string) (*Run, error) {
 		return nil, err
 	}
 
-	if i := &r.Info; i.Schema != InfoSchema || i.Version != InfoVersion {
+	if info := &r.Info; info.Schema != InfoSchema || info.Version != InfoVersion {
 		return nil, usererr.New("the file has the schema %q version %d, but this Reprise reads %q version %d",
-			i.Schema, i.Version, InfoSchema, InfoVersion).At(filepath.Join(dir, InfoFile))
+			info.Schema, info.Version, InfoSchema, InfoVersion).At(filepath.Join(dir, InfoFile))
 	}
 	return r, readJSON(filepath.Join(dir, SummaryFile), &r.Summary)
 }

@@ -33,18 +33,18 @@ const minIntervalMs = 0.001
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s Settings) Validate() error {
-	var p setting.Problems
-	p.Check(s.SampleIntervalMs >= minIntervalMs && s.SampleIntervalMs <= math.MaxFloat64,
+	var problems setting.Problems
+	problems.Check(s.SampleIntervalMs >= minIntervalMs && s.SampleIntervalMs <= math.MaxFloat64,
 		"sample_interval_ms", s.SampleIntervalMs,
 		"a finite number of at least 0.001 ms")
 	if s.Dir != nil && *s.Dir == "" {
-		p.Add(invalid.Setting("dir", `""`, usererr.Invalid(usererr.This, "", "the path of a folder")))
+		problems.Add(invalid.Setting("dir", `""`, usererr.Invalid(usererr.This, "", "the path of a folder")))
 	}
 
 	if s.Parquet && !s.PerRequest && !s.Samples {
 		message := usererr.Needs(usererr.This, "a table to write").
 			Remedy("Add %s or %s.", usererr.Sibling("per_request").To(true), usererr.Sibling("samples").To(true))
-		p.Add(invalid.Setting("parquet", true, message))
+		problems.Add(invalid.Setting("parquet", true, message))
 	}
-	return p.Err()
+	return problems.Err()
 }

@@ -42,12 +42,12 @@ type Backend struct {
 
 // NewBackend returns a backend whose clock starts with Run and runs at speed times real time. Speed
 // 0 never waits. stepper builds the stepper around the given callback.
-func NewBackend(speed float64, stepper func(notify func(simulate.News)) *simulate.Stepper) *Backend {
+func NewBackend(speed float64, newStepper func(notify func(simulate.News)) *simulate.Stepper) *Backend {
 	b := &Backend{
 		clock: simClock{speed: speed}, ticketsByRow: map[int32]*Ticket{}, listener: nopListener{},
 		commands: make(chan func() error), stopped: make(chan struct{}),
 	}
-	b.stepper = stepper(b.dispatch)
+	b.stepper = newStepper(b.dispatch)
 	return b
 }
 
@@ -206,24 +206,24 @@ func (b *Backend) Look(visit func(in *cluster.Instance, nowMs float64)) error {
 }
 
 // dispatch forwards a call's progress to its ticket and to the listener.
-func (b *Backend) dispatch(n simulate.News) {
-	t, ok := b.ticketsByRow[n.Row]
+func (b *Backend) dispatch(news simulate.News) {
+	ticket, ok := b.ticketsByRow[news.Row]
 	if !ok {
 		return
 	}
 
-	if len(n.TokenMs) > 0 {
-		b.listener.Tokens(n.State, n.TokenMs, t.lastTokenMs)
-		t.lastTokenMs = n.TokenMs[len(n.TokenMs)-1]
+	if len(news.TokenMs) > 0 {
+		b.listener.Tokens(news.State, news.TokenMs, ticket.lastTokenMs)
+		ticket.lastTokenMs = news.TokenMs[len(news.TokenMs)-1]
 	}
 
-	t.latestRow = n.State
-	b.reportPreemptions(t)
-	t.update(&n)
+	ticket.latestRow = news.State
+	b.reportPreemptions(ticket)
+	ticket.update(&news)
 
-	if n.State.Status != metrics.Open {
-		b.listener.Ended(n.State, t.finishReason)
-		delete(b.ticketsByRow, n.Row)
+	if news.State.Status != metrics.Open {
+		b.listener.Ended(news.State, ticket.finishReason)
+		delete(b.ticketsByRow, news.Row)
 	}
 }
 

@@ -71,8 +71,8 @@ func (s *Server) expandChoices(
 			choice.choiceIndex = len(calls)
 			choice.sampleIndex = sampleIndex
 			choice.name = c.id
-			if b := s.options.BlockSize; s.options.Caching && b > 0 {
-				choice.cacheableTokens = int32(len(prompt) / b * b)
+			if blockSize := s.options.BlockSize; s.options.Caching && blockSize > 0 {
+				choice.cacheableTokens = int32(len(prompt) / blockSize * blockSize)
 			}
 			if len(prompts)*numChoices > 1 {
 				choice.name = fmt.Sprintf("%s-%d", c.id, choice.choiceIndex)

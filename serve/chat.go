@@ -80,17 +80,17 @@ func (f chatFormat) beginChoice(c *call) any {
 	return resp
 }
 
-func (f chatFormat) chunk(c *call, p *outputPiece) any {
+func (f chatFormat) chunk(c *call, piece *outputPiece) any {
 	choice := chatChoice{
-		Index: c.choiceIndex, Delta: &chatMessage{Content: &p.text},
-		FinishReason: p.finishReason, StopReason: c.stopReason(p), Logprobs: c.logprobs.forChat(p.ids),
+		Index: c.choiceIndex, Delta: &chatMessage{Content: &piece.text},
+		FinishReason: piece.finishReason, StopReason: c.stopReason(piece), Logprobs: c.logprobs.forChat(piece.ids),
 	}
 	if c.returnIDs {
-		choice.TokenIDs = p.ids
+		choice.TokenIDs = piece.ids
 	}
 
 	resp := f.newCompletion(c, chatChunk, choice)
-	resp.Usage = c.partialUsage(p.tokensSoFar)
+	resp.Usage = c.partialUsage(piece.tokensSoFar)
 	return resp
 }
 
@@ -106,13 +106,13 @@ func (f chatFormat) fullResponse(calls []*call, pieces []outputPiece, states []S
 	resp.Object = "chat.completion"
 
 	for i, c := range calls {
-		p := &pieces[i]
+		piece := &pieces[i]
 		choice := chatChoice{
-			Index: c.choiceIndex, Message: &chatMessage{"assistant", &p.text},
-			FinishReason: p.finishReason, StopReason: c.stopReason(p), Logprobs: c.logprobs.forChat(p.ids),
+			Index: c.choiceIndex, Message: &chatMessage{"assistant", &piece.text},
+			FinishReason: piece.finishReason, StopReason: c.stopReason(piece), Logprobs: c.logprobs.forChat(piece.ids),
 		}
 		if c.returnIDs {
-			choice.TokenIDs, resp.PromptIDs = p.ids, c.prompt
+			choice.TokenIDs, resp.PromptIDs = piece.ids, c.prompt
 		}
 		resp.Choices = append(resp.Choices, choice)
 	}

@@ -62,12 +62,12 @@ type promptInput struct {
 }
 
 // encodePrompts tokenizes all prompts.
-func (s *Server) encodePrompts(p promptList, special *lenientBool) (encoded [][]uint32, apiErr *apiError) {
-	if len(p) == 0 {
+func (s *Server) encodePrompts(prompts promptList, addSpecial *lenientBool) (encoded [][]uint32, apiErr *apiError) {
+	if len(prompts) == 0 {
 		return nil, badRequest("prompt", "prompt is required")
 	}
-	for i := range p {
-		ids, apiErr := s.encodePrompt(&p[i], special)
+	for i := range prompts {
+		ids, apiErr := s.encodePrompt(&prompts[i], addSpecial)
 		if apiErr != nil {
 			return nil, apiErr
 		}
@@ -77,11 +77,11 @@ func (s *Server) encodePrompts(p promptList, special *lenientBool) (encoded [][]
 }
 
 // encodePrompt tokenizes a prompt. special is add_special_tokens, which defaults to true.
-func (s *Server) encodePrompt(p *promptInput, special *lenientBool) ([]uint32, *apiError) {
+func (s *Server) encodePrompt(p *promptInput, addSpecial *lenientBool) ([]uint32, *apiError) {
 	if p.text == nil {
 		return s.checkIDs(p.ids)
 	}
-	ids, err := s.options.Tokenizer.Encode(*p.text, special == nil || bool(*special))
+	ids, err := s.options.Tokenizer.Encode(*p.text, addSpecial == nil || bool(*addSpecial))
 	if err != nil {
 		return nil, badRequest("prompt", "The prompt cannot be tokenized: %s", usererr.Of(err).OneLine())
 	}
@@ -168,20 +168,20 @@ func (f completionFormat) newCompletion(c *call, choices ...completionChoice) *c
 
 func (completionFormat) beginChoice(*call) any { return nil }
 
-func (f completionFormat) chunk(c *call, p *outputPiece) any {
-	resp := f.newCompletion(c, f.choice(c, p))
-	resp.Usage = c.partialUsage(p.tokensSoFar)
+func (f completionFormat) chunk(c *call, piece *outputPiece) any {
+	resp := f.newCompletion(c, f.choice(c, piece))
+	resp.Usage = c.partialUsage(piece.tokensSoFar)
 	return resp
 }
 
-func (completionFormat) choice(c *call, p *outputPiece) completionChoice {
+func (completionFormat) choice(c *call, piece *outputPiece) completionChoice {
 	choice := completionChoice{
-		Index: c.choiceIndex, Text: p.text,
-		FinishReason: p.finishReason, StopReason: c.stopReason(p), Logprobs: c.logprobs.forCompletion(p.ids),
+		Index: c.choiceIndex, Text: piece.text,
+		FinishReason: piece.finishReason, StopReason: c.stopReason(piece), Logprobs: c.logprobs.forCompletion(piece.ids),
 	}
 	if c.returnIDs {
-		choice.TokenIDs = p.ids
-		if p.isFirst {
+		choice.TokenIDs = piece.ids
+		if piece.isFirst {
 			choice.PromptIDs = c.prompt
 		}
 	}

@@ -66,22 +66,22 @@ type generateFormat struct {
 
 func (generateFormat) beginChoice(*call) any { return nil }
 
-func (f generateFormat) chunk(c *call, p *outputPiece) any {
+func (f generateFormat) chunk(c *call, piece *outputPiece) any {
 	resp := &generateResponse{
 		RequestID: c.id,
-		Choices:   []generateChoice{f.choice(c, p)},
-		Usage:     c.partialUsage(p.tokensSoFar),
+		Choices:   []generateChoice{f.choice(c, piece)},
+		Usage:     c.partialUsage(piece.tokensSoFar),
 	}
-	if c.returnIDs && p.isFirst {
+	if c.returnIDs && piece.isFirst {
 		resp.PromptIDs = c.prompt
 	}
 	return resp
 }
 
-func (generateFormat) choice(c *call, p *outputPiece) generateChoice {
+func (generateFormat) choice(c *call, piece *outputPiece) generateChoice {
 	return generateChoice{
-		Index: c.choiceIndex, FinishReason: p.finishReason, StopReason: c.stopReason(p),
-		TokenIDs: p.ids, Logprobs: c.logprobs.forGenerate(p.ids),
+		Index: c.choiceIndex, FinishReason: piece.finishReason, StopReason: c.stopReason(piece),
+		TokenIDs: piece.ids, Logprobs: c.logprobs.forGenerate(piece.ids),
 	}
 }
 

@@ -29,7 +29,7 @@ type promptImage struct {
 }
 
 // placeholder is the text that stands for the image in the chat template.
-func (m promptImage) placeholder() string { return fmt.Sprintf("<image%016x>", m.digest) }
+func (img promptImage) placeholder() string { return fmt.Sprintf("<image%016x>", img.digest) }
 
 // imageParts returns the images in a list of messages of the chat, Responses or Messages API. depth counts the levels
 // of lists: messages, their parts, and the parts of a tool's result.

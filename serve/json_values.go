@@ -62,13 +62,13 @@ func (b *lenientBool) UnmarshalJSON(raw []byte) error {
 type tokenIDs []int64
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (l *tokenIDs) UnmarshalJSON(raw []byte) error {
+func (ids *tokenIDs) UnmarshalJSON(raw []byte) error {
 	inner, isList := bytes.CutPrefix(raw, []byte("["))
 	switch {
 	case string(raw) == "null":
 		return nil
 	case !isList:
-		return typeError(raw, *l)
+		return typeError(raw, *ids)
 	}
 
 	list := make(tokenIDs, 0, len(raw)/4)
@@ -83,15 +83,15 @@ func (l *tokenIDs) UnmarshalJSON(raw []byte) error {
 		}
 		list = append(list, id)
 	}
-	*l = list
+	*ids = list
 	return nil
 }
 
 // typeError reports that raw does not have the type of kind. [parseBody] adds the field name.
-func typeError(raw []byte, kind any) error {
+func typeError(raw []byte, target any) error {
 	return &json.UnmarshalTypeError{
 		Value: "value " + string(raw[:min(len(raw), 20)]),
-		Type:  reflect.TypeOf(kind),
+		Type:  reflect.TypeOf(target),
 	}
 }
 

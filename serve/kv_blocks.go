@@ -32,8 +32,8 @@ type registeredBlock struct {
 
 // cachedBlockID identifies a cached block by instance and prefix key.
 type cachedBlockID struct {
-	instance int
-	key      token.Key
+	publisher int
+	key       token.Key
 }
 
 func newBlockRegistry(size int) *blockRegistry {
@@ -127,7 +127,7 @@ type (
 )
 
 // convertEvent converts a block event for subscribers. It returns nil if there is nothing to publish.
-func (b *blockRegistry) convertEvent(instance int, event *engine.BlockEvent) any {
+func (b *blockRegistry) convertEvent(publisher int, event *engine.BlockEvent) any {
 	if event.Kind == engine.Used {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (b *blockRegistry) convertEvent(instance int, event *engine.BlockEvent) any
 	defer b.mu.Unlock()
 	if event.Kind == engine.Evicted {
 		for i := event.From; i < event.To; i++ {
-			b.markEvicted(cachedBlockID{instance, keys[i]}, event.Words[i])
+			b.markEvicted(cachedBlockID{publisher, keys[i]}, event.Words[i])
 		}
 		return &blockRemovedEvent{Type: "BlockRemoved", Hashes: hashes, Medium: "GPU"}
 	}
@@ -162,7 +162,7 @@ func (b *blockRegistry) convertEvent(instance int, event *engine.BlockEvent) any
 
 	for i := event.From; i < event.To; i++ {
 		var extra []cacheSalt
-		if block := b.markCached(cachedBlockID{instance, keys[i]}, event.Words[i]); block != nil {
+		if block := b.markCached(cachedBlockID{publisher, keys[i]}, event.Words[i]); block != nil {
 			stored.IDs = append(stored.IDs, block.ids...)
 
 			// Only the first block of a prompt carries the cache salt as an extra key.

@@ -85,14 +85,14 @@ func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, b
 // parseEndpoint parses an endpoint such as tcp://127.0.0.1:5557.
 func parseEndpoint(endpoint string) (host string, port int, err error) {
 	rest, isTCP := strings.CutPrefix(endpoint, "tcp://")
-	host, text, err := net.SplitHostPort(rest)
+	host, portText, err := net.SplitHostPort(rest)
 	if err != nil || !isTCP {
 		return "", 0, usererr.Invalid("the address", endpoint, "tcp://HOST:PORT, such as tcp://127.0.0.1:5557")
 	}
 
-	port, err = strconv.Atoi(text)
+	port, err = strconv.Atoi(portText)
 	if err != nil {
-		return "", 0, usererr.Invalid("the port of "+endpoint, text, "a number")
+		return "", 0, usererr.Invalid("the port of "+endpoint, portText, "a number")
 	}
 	if host == "*" {
 		host = ""

@@ -113,6 +113,6 @@ func (p *kvPublisher) serveSubscriber(peer *zmq4.Conn) {
 	close(sub.queue)
 }
 
-func (n kvMessage) frames(topic []byte) [][]byte {
-	return [][]byte{topic, binary.BigEndian.AppendUint64(nil, n.sequence), n.payload}
+func (m kvMessage) frames(topic []byte) [][]byte {
+	return [][]byte{topic, binary.BigEndian.AppendUint64(nil, m.sequence), m.payload}
 }

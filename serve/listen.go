@@ -13,7 +13,7 @@ import (
 
 // Listen runs the backend and serves HTTP on l. Cancelling closing starts a graceful shutdown that
 // drains open requests. Cancelling now as well aborts them.
-func Listen(l net.Listener, s *Server, b *Backend, closing, now context.Context) (simulate.End, error) {
+func Listen(l net.Listener, s *Server, b *Backend, shutdownCtx, abortCtx context.Context) (simulate.End, error) {
 	running, halt := context.WithCancel(context.Background())
 	defer halt()
 	var end simulate.End
@@ -27,8 +27,8 @@ func Listen(l net.Listener, s *Server, b *Backend, closing, now context.Context)
 	var serveErr error
 	select {
 	case serveErr = <-served:
-	case <-closing.Done():
-		web.Shutdown(now) // if now is cancelled, halt ends the open requests
+	case <-shutdownCtx.Done():
+		web.Shutdown(abortCtx) // if now is cancelled, halt ends the open requests
 	case <-b.stopped:
 	}
 

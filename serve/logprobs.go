@@ -45,10 +45,10 @@ func (d *tokenDistribution) logprob(id uint32) float64 {
 }
 
 // rank returns the number of tokens that are at least as likely as id, which is vLLM's definition.
-func (d *tokenDistribution) rank(id uint32, vocabulary int) int {
+func (d *tokenDistribution) rank(id uint32, vocabSize int) int {
 	p, ok := d.logprobByID[id]
 	if !ok {
-		return vocabulary
+		return vocabSize
 	}
 
 	// The comparison never reports a match, so the search ends at the first less likely token.
@@ -114,14 +114,14 @@ func (s *Server) parseLogprobs(params *samplingParams, isChat bool) (*logprobWri
 }
 
 // topIDs returns the most likely tokens.
-func (t *logprobWriter) topIDs() []uint32 {
-	return t.distribution.rankedIDs[:min(t.numTop, len(t.distribution.rankedIDs))]
+func (w *logprobWriter) topIDs() []uint32 {
+	return w.distribution.rankedIDs[:min(w.numTop, len(w.distribution.rankedIDs))]
 }
 
 // tokenName returns the display name and the bytes of a token.
-func (t *logprobWriter) tokenName(id uint32) (string, []byte) {
-	piece := t.server.options.Tokenizer.AppendPiece(nil, id)
-	if t.asIDs {
+func (w *logprobWriter) tokenName(id uint32) (string, []byte) {
+	piece := w.server.options.Tokenizer.AppendPiece(nil, id)
+	if w.asIDs {
 		return fmt.Sprintf("token_id:%d", id), piece
 	}
 	return validUTF8(piece), piece
@@ -143,25 +143,25 @@ type namedLogprob struct {
 	Bytes   []int   `json:"bytes"`
 }
 
-func (t *logprobWriter) forChat(ids []uint32) *chatLogprobs {
-	if t == nil {
+func (w *logprobWriter) forChat(ids []uint32) *chatLogprobs {
+	if w == nil {
 		return nil
 	}
 
 	l := &chatLogprobs{Content: []chatLogprob{}}
 	for _, id := range ids {
-		entry := chatLogprob{t.chatEntry(id), []namedLogprob{}}
-		for _, other := range t.topIDs() {
-			entry.Top = append(entry.Top, t.chatEntry(other))
+		entry := chatLogprob{w.chatEntry(id), []namedLogprob{}}
+		for _, other := range w.topIDs() {
+			entry.Top = append(entry.Top, w.chatEntry(other))
 		}
 		l.Content = append(l.Content, entry)
 	}
 	return l
 }
 
-func (t *logprobWriter) chatEntry(id uint32) namedLogprob {
-	name, piece := t.tokenName(id)
-	n := namedLogprob{name, t.distribution.logprob(id), make([]int, len(piece))}
+func (w *logprobWriter) chatEntry(id uint32) namedLogprob {
+	name, piece := w.tokenName(id)
+	n := namedLogprob{name, w.distribution.logprob(id), make([]int, len(piece))}
 	for i, b := range piece {
 		n.Bytes[i] = int(b)
 	}
@@ -177,23 +177,23 @@ type completionLogprobs struct {
 }
 
 // forCompletion returns the log probabilities of the next piece and advances the text offset.
-func (t *logprobWriter) forCompletion(ids []uint32) *completionLogprobs {
-	if t == nil {
+func (w *logprobWriter) forCompletion(ids []uint32) *completionLogprobs {
+	if w == nil {
 		return nil
 	}
 
 	l := &completionLogprobs{[]int{}, []float64{}, []string{}, []map[string]float64{}}
 	for _, id := range ids {
-		name, piece := t.tokenName(id)
-		top := map[string]float64{name: t.distribution.logprob(id)}
-		for _, other := range t.topIDs() {
-			name, _ := t.tokenName(other)
-			top[name] = t.distribution.logprob(other)
+		name, piece := w.tokenName(id)
+		top := map[string]float64{name: w.distribution.logprob(id)}
+		for _, other := range w.topIDs() {
+			name, _ := w.tokenName(other)
+			top[name] = w.distribution.logprob(other)
 		}
 
-		l.Offsets, l.Tokens = append(l.Offsets, t.textOffset), append(l.Tokens, name)
-		l.Chosen, l.Top = append(l.Chosen, t.distribution.logprob(id)), append(l.Top, top)
-		t.textOffset += utf8.RuneCount(piece)
+		l.Offsets, l.Tokens = append(l.Offsets, w.textOffset), append(l.Tokens, name)
+		l.Chosen, l.Top = append(l.Chosen, w.distribution.logprob(id)), append(l.Top, top)
+		w.textOffset += utf8.RuneCount(piece)
 	}
 	return l
 }
@@ -214,23 +214,23 @@ type rankedLogprob struct {
 	Rank    int     `json:"rank"`
 }
 
-func (t *logprobWriter) forGenerate(ids []uint32) *generateLogprobs {
-	if t == nil {
+func (w *logprobWriter) forGenerate(ids []uint32) *generateLogprobs {
+	if w == nil {
 		return nil
 	}
 
 	ranked := func(id uint32) rankedLogprob {
 		return rankedLogprob{
 			id,
-			t.distribution.logprob(id),
-			t.distribution.rank(id, t.server.options.Vocabulary),
+			w.distribution.logprob(id),
+			w.distribution.rank(id, w.server.options.Vocabulary),
 		}
 	}
 
 	l := &generateLogprobs{Content: []generateLogprob{}}
 	for _, id := range ids {
 		entry := generateLogprob{ranked(id), []rankedLogprob{}}
-		for _, other := range t.topIDs() {
+		for _, other := range w.topIDs() {
 			entry.Top = append(entry.Top, ranked(other))
 		}
 		l.Content = append(l.Content, entry)

@@ -19,10 +19,10 @@ type messagesRequest struct {
 }
 
 // samplingParams returns the fields shared with other APIs.
-func (q *messagesRequest) samplingParams() *samplingParams {
+func (r *messagesRequest) samplingParams() *samplingParams {
 	return &samplingParams{
-		MaxTokens: q.MaxTokens, Stop: q.Stop,
-		logitParams: logitParams{Temperature: q.Temperature, TopP: q.TopP, TopK: q.TopK}, Xargs: q.Xargs,
+		MaxTokens: r.MaxTokens, Stop: r.Stop,
+		logitParams: logitParams{Temperature: r.Temperature, TopP: r.TopP, TopK: r.TopK}, Xargs: r.Xargs,
 	}
 }
 
@@ -166,29 +166,29 @@ func (f *messagesFormat) newMessage(c *call) *messagesResponse {
 	}
 }
 
-func (f *messagesFormat) chunk(_ *call, p *outputPiece) any {
-	if p.text == "" {
+func (f *messagesFormat) chunk(_ *call, piece *outputPiece) any {
+	if piece.text == "" {
 		return nil
 	}
 
-	var s eventSeries
+	var events eventSeries
 	if !f.textStarted {
 		f.textStarted = true
-		s = eventSeries{messageEvent{Type: "content_block_start", Index: new(0), Block: &messageBlock{Type: "text"}}}
+		events = eventSeries{messageEvent{Type: "content_block_start", Index: new(0), Block: &messageBlock{Type: "text"}}}
 	}
-	return append(s, messageEvent{
+	return append(events, messageEvent{
 		Type:  "content_block_delta",
 		Index: new(0),
-		Delta: messageBlock{"text_delta", p.text},
+		Delta: messageBlock{"text_delta", piece.text},
 	})
 }
 
 func (f *messagesFormat) finalUsage(calls []*call, states []State) any {
-	var s eventSeries
+	var events eventSeries
 	if f.textStarted {
-		s = eventSeries{messageEvent{Type: "content_block_stop", Index: new(0)}}
+		events = eventSeries{messageEvent{Type: "content_block_stop", Index: new(0)}}
 	}
-	return append(s, messageEvent{
+	return append(events, messageEvent{
 		Type:  "message_delta",
 		Delta: messageEndOf(calls[0]),
 		Usage: messageUsageOf(calls, states),

@@ -148,8 +148,8 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 			"source", source)
 	}
 
-	counts := countBuckets(options.ContextTokens)
-	m := &engineMetrics{
+	tokenBuckets := countBuckets(options.ContextTokens)
+	engine := &engineMetrics{
 		promptTokens: counter("prompt_tokens_total", "Number of prefill tokens processed."),
 		outputTokens: counter("generation_tokens_total", "Number of generation tokens processed."),
 		preemptions:  counter("num_preemptions_total", "Cumulative number of preemptions."),
@@ -190,11 +190,11 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		inference: histogram("request_inference_time_seconds",
 			"Histogram of time spent in RUNNING phase for request.",
 			latencyBuckets),
-		promptLength: histogram("request_prompt_tokens", "Number of prefill tokens processed.", counts),
-		outputLength: histogram("request_generation_tokens", "Number of generation tokens processed.", counts),
+		promptLength: histogram("request_prompt_tokens", "Number of prefill tokens processed.", tokenBuckets),
+		outputLength: histogram("request_generation_tokens", "Number of generation tokens processed.", tokenBuckets),
 		uncachedLength: histogram("request_prefill_kv_computed_tokens",
 			"Histogram of new KV tokens computed during prefill.",
-			counts),
+			tokenBuckets),
 		timesPreempted: histogram("request_num_preemptions",
 			"Histogram of the number of times a request was preempted.",
 			preemptionBuckets),
@@ -206,20 +206,20 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 	}
 
 	if options.Speculates { // vLLM has these only then
-		m.drafts = counter("spec_decode_num_drafts_total", "Number of spec decoding drafts.")
-		m.draftTokens = counter("spec_decode_num_draft_tokens_total", "Number of draft tokens.")
-		m.acceptedTokens = counter("spec_decode_num_accepted_tokens_total", "Number of accepted tokens.")
+		engine.drafts = counter("spec_decode_num_drafts_total", "Number of spec decoding drafts.")
+		engine.draftTokens = counter("spec_decode_num_draft_tokens_total", "Number of draft tokens.")
+		engine.acceptedTokens = counter("spec_decode_num_accepted_tokens_total", "Number of accepted tokens.")
 	}
 	for _, reason := range []string{"stop", "length"} {
-		m.successByReason[reason] = labelled("request_success_total", "Count of successfully processed requests.",
+		engine.successByReason[reason] = labelled("request_success_total", "Count of successfully processed requests.",
 			"finished_reason", reason)
 	}
-	return m
+	return engine
 }
 
 // cacheInfo returns the vllm:cache_config_info gauge.
 func cacheInfo(o *Options) prometheus.Collector {
-	gauge := prometheus.GaugeOpts{
+	opts := prometheus.GaugeOpts{
 		Name: "vllm:cache_config_info", Help: "Information of the LLMEngine CacheConfig.",
 		ConstLabels: prometheus.Labels{
 			"block_size": strconv.Itoa(o.BlockSize), "num_gpu_blocks": strconv.Itoa(o.Blocks),
@@ -228,9 +228,9 @@ func cacheInfo(o *Options) prometheus.Collector {
 		},
 	}
 	if o.MemoryShare > 0 {
-		gauge.ConstLabels["gpu_memory_utilization"] = strconv.FormatFloat(o.MemoryShare, 'f', -1, 64)
+		opts.ConstLabels["gpu_memory_utilization"] = strconv.FormatFloat(o.MemoryShare, 'f', -1, 64)
 	}
-	g := prometheus.NewGauge(gauge)
+	g := prometheus.NewGauge(opts)
 	g.Set(1)
 	return g
 }

@@ -23,7 +23,7 @@ type responseFormat interface {
 	// beginChoice is sent for each choice just before the first token.
 	beginChoice(c *call) any
 	// chunk carries new tokens of one choice. Its last chunk includes the finish reason.
-	chunk(c *call, p *outputPiece) any
+	chunk(c *call, piece *outputPiece) any
 	// finalUsage is sent after the last token.
 	finalUsage(calls []*call, states []State) any
 	// endStream terminates the stream.
@@ -152,27 +152,27 @@ func (s *responseStream) sendNewTokens(i int, current State) *apiError {
 		}
 	}
 
-	p := outputPiece{
+	piece := outputPiece{
 		ids:         c.output[sent.Tokens:current.Tokens],
 		tokensSoFar: current.Tokens,
 		isFirst:     sent.Tokens == 0,
 	}
-	p.text = s.detokenizers[i].decodeNext(p.ids)
+	piece.text = s.detokenizers[i].decodeNext(piece.ids)
 	s.sentStates[i] = current
 	if current.Status == metrics.Completed {
-		p.text += s.detokenizers[i].flush()
-		p.finishReason = &c.finishReason
+		piece.text += s.detokenizers[i].flush()
+		piece.finishReason = &c.finishReason
 		s.numCompleted++
 	}
 
-	s.send(s.chunk(c, &p))
+	s.send(s.chunk(c, &piece))
 	return apiErr
 }
 
 // minChunkTokens returns the minimum size of the next chunk. The first and last chunks may be smaller
 // than stream_interval.
-func (c *call) minChunkTokens(sent int) int {
-	if sent == 0 || c.StreamInterval == nil {
+func (c *call) minChunkTokens(sentTokens int) int {
+	if sentTokens == 0 || c.StreamInterval == nil {
 		return 1
 	}
 	return int(*c.StreamInterval)

@@ -35,21 +35,21 @@ type responsesRequest struct {
 }
 
 // samplingParams returns the fields shared with other APIs.
-func (q *responsesRequest) samplingParams() *samplingParams {
+func (r *responsesRequest) samplingParams() *samplingParams {
 	params := &samplingParams{
-		MaxTokens:      q.MaxTokens,
+		MaxTokens:      r.MaxTokens,
 		maxTokensField: "max_output_tokens",
-		Xargs:          q.Xargs,
-		Structured:     q.Structured,
-		ReturnIDs:      q.ShowMessages,
-		SkipSpecial:    q.SkipSpecial,
-		Stop:           q.Stop,
-		IncludeStop:    q.IncludeStop,
-		StopTokenIDs:   q.StopTokenIDs,
-		logitParams:    q.logitParams,
+		Xargs:          r.Xargs,
+		Structured:     r.Structured,
+		ReturnIDs:      r.ShowMessages,
+		SkipSpecial:    r.SkipSpecial,
+		Stop:           r.Stop,
+		IncludeStop:    r.IncludeStop,
+		StopTokenIDs:   r.StopTokenIDs,
+		logitParams:    r.logitParams,
 	}
-	if slices.Contains(q.Include, "message.output_text.logprobs") {
-		params.Logprobs, params.TopLogprobs = json.RawMessage("true"), q.TopLogprobs
+	if slices.Contains(r.Include, "message.output_text.logprobs") {
+		params.Logprobs, params.TopLogprobs = json.RawMessage("true"), r.TopLogprobs
 	}
 	return params
 }
@@ -99,26 +99,26 @@ func (s *Server) parseResponses(c *call, r *http.Request, body []byte) ([]*call,
 }
 
 // validate rejects unsupported features, mainly those that need server-side state.
-func (q *responsesRequest) validate() *apiError {
-	choice := string(q.ToolChoice)
+func (r *responsesRequest) validate() *apiError {
+	choice := string(r.ToolChoice)
 	switch {
-	case q.Input == nil:
+	case r.Input == nil:
 		return schemaError("input", "input is required")
-	case len(q.Tools) == 0 && isSet(q.ToolChoice) && choice != `"auto"` && choice != `"none"`:
+	case len(r.Tools) == 0 && isSet(r.ToolChoice) && choice != `"auto"` && choice != `"none"`:
 		return badRequest("tool_choice", "tool_choice %s needs tools. Add them, or remove tool_choice.", choice)
-	case bool(q.Background):
+	case bool(r.Background):
 		return badRequest("background", "background is not supported, because responses are not stored here.")
-	case q.Previous != "":
+	case r.Previous != "":
 		apiErr := badRequest("response_id", "Response with id '%s' not found: responses are not stored here.",
-			q.Previous)
+			r.Previous)
 		apiErr.Type, apiErr.Code = "invalid_request_error", http.StatusNotFound
 		return apiErr
-	case isSet(q.Conversation):
+	case isSet(r.Conversation):
 		return badRequest("conversation",
 			"conversation is not supported, because conversations are not stored here. Send all of it in input.")
-	case isSet(q.Prompt):
+	case isSet(r.Prompt):
 		return badRequest("prompt", "prompt template is not supported")
-	case isSet(q.History):
+	case isSet(r.History):
 		return badRequest("previous_input_messages", "previous_input_messages is not supported")
 	}
 	return nil

@@ -42,13 +42,13 @@ type responsesFormat struct {
 
 // numberEvents assigns sequence numbers to events.
 func (f *responsesFormat) numberEvents(events ...responseEvent) eventSeries {
-	var s eventSeries
+	var series eventSeries
 	for _, e := range events {
 		e.Number = f.nextSequence
 		f.nextSequence++
-		s = append(s, e)
+		series = append(series, e)
 	}
-	return s
+	return series
 }
 
 func (f *responsesFormat) streamError(apiErr *apiError) any {
@@ -65,12 +65,12 @@ func (f *responsesFormat) openStream(c *call) any {
 
 func (*responsesFormat) beginChoice(*call) any { return nil }
 
-func (f *responsesFormat) chunk(c *call, p *outputPiece) any {
+func (f *responsesFormat) chunk(c *call, piece *outputPiece) any {
 	begun := f.text.Len() > 0
 	delta := textEvent(c, "delta")
-	delta.Delta, delta.Logprobs = &p.text, f.addPiece(c, p)
+	delta.Delta, delta.Logprobs = &piece.text, f.addPiece(c, piece)
 	switch {
-	case p.text == "":
+	case piece.text == "":
 		return nil
 	case begun:
 		return f.numberEvents(delta)
@@ -103,9 +103,9 @@ func (f *responsesFormat) fullResponse(calls []*call, pieces []outputPiece, stat
 }
 
 // addPiece appends a piece and returns its log probabilities, which are never nil.
-func (f *responsesFormat) addPiece(c *call, p *outputPiece) []chatLogprob {
-	f.text.WriteString(p.text)
-	l := c.logprobs.forChat(p.ids)
+func (f *responsesFormat) addPiece(c *call, piece *outputPiece) []chatLogprob {
+	f.text.WriteString(piece.text)
+	l := c.logprobs.forChat(piece.ids)
 	if l == nil {
 		return []chatLogprob{}
 	}

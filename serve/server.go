@@ -53,33 +53,33 @@ type Server struct {
 	lastRequestID    atomic.Int64
 }
 
-// NewServer returns a server and registers it as the listener of b. Call it once per backend,
+// NewServer returns a server and registers it as the listener of backend. Call it once per backend,
 // before [Backend.Run].
-func NewServer(b *Backend, o Options) *Server {
-	if o.Events != nil {
-		o.Events.blocks.setHashers(b.stepper.Instances())
+func NewServer(backend *Backend, options Options) *Server {
+	if options.Events != nil {
+		options.Events.blocks.setHashers(backend.stepper.Instances())
 	}
 
-	if o.Tokenizer == nil {
-		o.Tokenizer = Bytes{}
+	if options.Tokenizer == nil {
+		options.Tokenizer = Bytes{}
 	}
-	if o.Vocabulary == 0 {
-		o.Vocabulary = o.Tokenizer.Vocabulary()
+	if options.Vocabulary == 0 {
+		options.Vocabulary = options.Tokenizer.Vocabulary()
 	}
-	if o.Now == nil {
-		o.Now = time.Now
+	if options.Now == nil {
+		options.Now = time.Now
 	}
 
 	s := &Server{
-		backend:     b,
-		options:     o,
-		outputVocab: o.Tokenizer.Words(),
+		backend:     backend,
+		options:     options,
+		outputVocab: options.Tokenizer.Words(),
 		mux:         http.NewServeMux(),
 	}
 	s.distribution = sync.OnceValue(func() *tokenDistribution { return newDistribution(s.outputVocab) })
-	s.needsSystemFirst = probeSystemFirst(o.Tokenizer)
-	exporter := newMetricsExporter(b, &o)
-	b.listener = exporter
+	s.needsSystemFirst = probeSystemFirst(options.Tokenizer)
+	exporter := newMetricsExporter(backend, &options)
+	backend.listener = exporter
 
 	s.mux.HandleFunc("POST /v1/completions", s.generationHandler(openAIFormat{}, s.parseCompletions))
 	s.mux.HandleFunc("POST /v1/chat/completions", s.generationHandler(openAIFormat{}, s.parseChat))

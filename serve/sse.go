@@ -70,8 +70,8 @@ func mustMarshal(v any) []byte {
 type openAIFormat struct{}
 
 func (openAIFormat) errorBody(apiErr *apiError) any { return map[string]*apiError{"error": apiErr} }
-func (a openAIFormat) streamError(apiErr *apiError) any {
-	return eventSeries{a.errorBody(apiErr), doneEvent{}}
+func (f openAIFormat) streamError(apiErr *apiError) any {
+	return eventSeries{f.errorBody(apiErr), doneEvent{}}
 }
 func (openAIFormat) openStream(*call) any { return nil }
 func (openAIFormat) endStream() any       { return doneEvent{} }

@@ -87,8 +87,8 @@ func (p *samplingParams) findStop(text []byte, bytesBefore int, id uint32) (matc
 }
 
 // stopReason returns the matched stop string or id for the last piece, otherwise nil.
-func (c *call) stopReason(p *outputPiece) any {
-	if p.finishReason == nil || c.stopMatch == nil {
+func (c *call) stopReason(piece *outputPiece) any {
+	if piece.finishReason == nil || c.stopMatch == nil {
 		return nil
 	}
 	return c.stopMatch.reason

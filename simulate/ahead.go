@@ -85,11 +85,11 @@ func (l *Loop) workRemains() bool {
 // placeAll places all calls up to the time cap, batch by batch, and lets the instances catch up after each batch. A
 // batch stops before the fleet's next event (a fault, start-up or scaling tick), which may change the ready instances.
 func (a *aheadRunner) placeAll(ctx context.Context) error {
-	l := a.loop
+	loop := a.loop
 	for ctx.Err() == nil {
-		fleetMs := l.nextFleetMs()
-		numPlaced, err := l.placeAhead(min(math.Nextafter(fleetMs, -1), l.CapMs))               // strictly before fleetMs
-		fleetIsNext := numPlaced < l.batchSize && fleetMs <= l.CapMs && !math.IsInf(fleetMs, 1) // all calls before fleetMs are placed
+		fleetMs := loop.nextFleetMs()
+		numPlaced, err := loop.placeAhead(min(math.Nextafter(fleetMs, -1), loop.CapMs))               // strictly before fleetMs
+		fleetIsNext := numPlaced < loop.batchSize && fleetMs <= loop.CapMs && !math.IsInf(fleetMs, 1) // all calls before fleetMs are placed
 
 		switch {
 		case err != nil:
@@ -100,7 +100,7 @@ func (a *aheadRunner) placeAll(ctx context.Context) error {
 		case numPlaced == 0:
 			return nil
 		default:
-			err = a.advanceTo(l.nowMs)
+			err = a.advanceTo(loop.nowMs)
 		}
 		if err != nil {
 			return err
@@ -113,16 +113,16 @@ func (a *aheadRunner) placeAll(ctx context.Context) error {
 func (l *Loop) placeAhead(untilMs float64) (int, error) {
 	numPlaced := 0
 	for numPlaced < l.batchSize {
-		t := max(l.nowMs, l.Driver.Next())
-		if t > untilMs {
+		arrivalMs := max(l.nowMs, l.Driver.Next())
+		if arrivalMs > untilMs {
 			break
 		}
 
-		l.nowMs = t
-		l.aheadPlacer.Arrive(t) // requests that leave a front end by t must reach their instances first
-		l.releasedCalls = l.Driver.Release(t, l.releasedCalls[:0])
+		l.nowMs = arrivalMs
+		l.aheadPlacer.Arrive(arrivalMs) // requests that leave a front end by arrivalMs must reach their instances first
+		l.releasedCalls = l.Driver.Release(arrivalMs, l.releasedCalls[:0])
 		for i := range l.releasedCalls {
-			if err := l.place(&l.releasedCalls[i], t); err != nil {
+			if err := l.place(&l.releasedCalls[i], arrivalMs); err != nil {
 				return 0, err
 			}
 		}
@@ -164,8 +164,8 @@ func (a *aheadRunner) advanceTo(untilMs float64) error {
 
 // runWindow advances all instances to untilMs at once.
 func (a *aheadRunner) runWindow(untilMs float64) error {
-	l := a.loop
-	err := l.forEachInstance(func(i int, in *cluster.Instance) error {
+	loop := a.loop
+	err := loop.forEachInstance(func(i int, in *cluster.Instance) error {
 		if err := a.samples.takeDue(i, in, untilMs); err != nil {
 			return err
 		}
@@ -179,8 +179,8 @@ func (a *aheadRunner) runWindow(untilMs float64) error {
 	isFullWindow := untilMs >= a.nowMs+a.windowMs
 	a.nowMs = untilMs
 	a.numPasses = 0
-	for _, in := range l.Service.Instances() {
-		l.nowMs = max(l.nowMs, in.NowMs())
+	for _, in := range loop.Service.Instances() {
+		loop.nowMs = max(loop.nowMs, in.NowMs())
 		a.numPasses += in.Use().Passes
 		in.Ended(func(cluster.Ended) {}) // nothing waits for these ends
 	}
@@ -193,12 +193,12 @@ func (a *aheadRunner) runWindow(untilMs float64) error {
 		a.windowMs = min(2*a.windowMs, a.maxWindowMs)
 	}
 
-	// The run may end at its last event, l.nowMs, and the instant untilMs is not over, so later samples must wait.
-	if err := a.flushSamples(min(l.nowMs, math.Nextafter(untilMs, 0))); err != nil {
+	// The run may end at its last event, loop.nowMs, and the instant untilMs is not over, so later samples must wait.
+	if err := a.flushSamples(min(loop.nowMs, math.Nextafter(untilMs, 0))); err != nil {
 		return err
 	}
-	defer l.review(untilMs)
-	return l.flush(false)
+	defer loop.review(untilMs)
+	return loop.flush(false)
 }
 
 // finishInstant completes the current instant on all instances.
@@ -324,12 +324,12 @@ func (s *sampleBuffer) drop(n int) {
 	}
 }
 
-// restart continues at a sample index with n instances, after the fleet may have changed. The buffers must be empty.
-func (s *sampleBuffer) restart(n, sample int) {
-	if n != len(s.byInstance) {
-		*s = *newSampleBuffer(n, s.intervalMs)
+// restart continues at a sample index with numInstances instances, after the fleet may have changed. The buffers must be empty.
+func (s *sampleBuffer) restart(numInstances, nextSample int) {
+	if numInstances != len(s.byInstance) {
+		*s = *newSampleBuffer(numInstances, s.intervalMs)
 	}
 	for i := range s.numTaken {
-		s.numTaken[i] = sample
+		s.numTaken[i] = nextSample
 	}
 }

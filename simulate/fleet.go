@@ -22,29 +22,29 @@ func (l *Loop) runFleetTimers(t float64) error {
 	return l.fleet.Act(t)
 }
 
-// nextWithFleet returns the time of the next event, given t, the next event of the driver and the service.
+// nextWithFleet returns the time of the next event, given eventMs, the next event of the driver and the service.
 //
 // If the current instant is over, the fleet first removes the instances that have drained, or runs a scaling tick that
-// is due by untilMs. Either may change t. The result again then tells the caller to recompute t and call once more.
-func (l *Loop) nextWithFleet(t, untilMs float64) (next float64, again bool, err error) {
+// is due by untilMs. Either may change eventMs. The result again then tells the caller to recompute eventMs and call once more.
+func (l *Loop) nextWithFleet(eventMs, untilMs float64) (next float64, again bool, err error) {
 	f := l.fleet
-	if f == nil || t <= l.nowMs {
-		return t, false, nil
+	if f == nil || eventMs <= l.nowMs {
+		return eventMs, false, nil
 	}
 
 	prevVersion := f.Version()
 	if err := f.Reap(l.nowMs); err != nil || f.Version() != prevVersion { // the version grows with every change to an instance
-		return t, true, err
+		return eventMs, true, err
 	}
 
-	next = max(l.nowMs, min(t, f.NextMs()))
+	next = max(l.nowMs, min(eventMs, f.NextMs()))
 	// Fleet events alone do not keep a run alive. A Stepper, which has no driver, may always get more requests.
-	workloadOver := math.IsInf(t, 1) && l.Driver != nil
+	workloadOver := math.IsInf(eventMs, 1) && l.Driver != nil
 	switch tickMs := f.TickMs(); {
 	case next > l.nowMs && workloadOver && !f.Pending(): // no waiting request needs the fleet's later events
-		return t, false, nil
+		return eventMs, false, nil
 	case tickMs < next && tickMs <= untilMs: // a scaling tick comes before all other events
-		return t, true, l.runScalingTick(tickMs)
+		return eventMs, true, l.runScalingTick(tickMs)
 	default:
 		return min(next, tickMs), false, nil
 	}
@@ -90,38 +90,38 @@ func (l *Loop) nextFleetMs() float64 {
 	return min(l.fleet.NextMs(), l.fleet.TickMs())
 }
 
-// runFleetAt runs the fleet's events at t in a run that places calls in advance. All earlier calls must
-// have been placed. It returns false if the run ends before t.
-func (a *aheadRunner) runFleetAt(t float64) (bool, error) {
-	l := a.loop
-	fleetActs := l.fleet.NextMs() <= t // otherwise only a tick is due, which need not move the clock
-	if err := a.advanceIfNeeded(t); err != nil {
+// runFleetAt runs the fleet's events at atMs in a run that places calls in advance. All earlier calls must
+// have been placed. It returns false if the run ends before atMs.
+func (a *aheadRunner) runFleetAt(atMs float64) (bool, error) {
+	loop := a.loop
+	fleetActs := loop.fleet.NextMs() <= atMs // otherwise only a tick is due, which need not move the clock
+	if err := a.advanceIfNeeded(atMs); err != nil {
 		return false, err
 	}
-	if alive, err := l.hasWorkAt(t, (*cluster.Instance).AdvanceTo); err != nil || !alive {
+	if alive, err := loop.hasWorkAt(atMs, (*cluster.Instance).AdvanceTo); err != nil || !alive {
 		return false, err
 	}
-	if err := a.flushSamples(math.Nextafter(t, -1)); err != nil {
+	if err := a.flushSamples(math.Nextafter(atMs, -1)); err != nil {
 		return false, err
 	}
 
-	defer func() { a.samples.restart(len(l.Service.Instances()), l.nextSample) }() // the instances may change
+	defer func() { a.samples.restart(len(loop.Service.Instances()), loop.nextSample) }() // the instances may change
 	if fleetActs {
-		l.nowMs = t
+		loop.nowMs = atMs
 	}
-	if err := l.runFleetRounds(t); err != nil || l.fleet.TickMs() > t {
+	if err := loop.runFleetRounds(atMs); err != nil || loop.fleet.TickMs() > atMs {
 		return true, err
 	}
 
 	// A scaling tick is due. It must see the end of the instant, and its orders may be due at once, so rounds run
 	// again.
-	if alive, err := l.hasWorkAt(t, (*cluster.Instance).Finish); err != nil || !alive {
+	if alive, err := loop.hasWorkAt(atMs, (*cluster.Instance).Finish); err != nil || !alive {
 		return false, err
 	}
-	if err := l.runScalingTick(t); err != nil {
+	if err := loop.runScalingTick(atMs); err != nil {
 		return false, err
 	}
-	return true, l.runFleetRounds(t)
+	return true, loop.runFleetRounds(atMs)
 }
 
 // advanceIfNeeded advances all instances to t if a sample or a scaling tick reads them by then, or if they lag by more

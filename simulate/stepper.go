@@ -102,25 +102,25 @@ func (s *Stepper) NextMs() float64 {
 
 // Advance runs all instants before toMs and completes the passes that end at toMs.
 func (s *Stepper) Advance(toMs float64) error {
-	l := &s.loop
+	loop := &s.loop
 	rounds := 0
 	for {
-		t, err := s.nextEventMs(math.Nextafter(toMs, -1)) // scaling ticks strictly before toMs
+		eventMs, err := s.nextEventMs(math.Nextafter(toMs, -1)) // scaling ticks strictly before toMs
 		if err != nil {
 			return err
 		}
-		if t >= toMs {
+		if eventMs >= toMs {
 			break
 		}
 
 		rounds++
-		if t > l.nowMs {
+		if eventMs > loop.nowMs {
 			rounds = 0
 		}
-		if err := s.settle(t, rounds); err != nil {
+		if err := s.settle(eventMs, rounds); err != nil {
 			return err
 		}
-		if err := s.withTime(l.Service.Start(t)); err != nil {
+		if err := s.withTime(loop.Service.Start(eventMs)); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ type taskBuilder struct {
 
 // buildTask builds the task for a plan. Calls are named <task>/<turn>; a task of several calls is a
 // session with its name.
-func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
+func (b *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 	task := &trace.Task{
 		ID:        id,
 		ReleaseMs: plan.releaseMs,
@@ -36,7 +36,7 @@ func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 		}
 
 		if i == 0 {
-			node.Input = a.firstPrompt(turn.inputTokens, plan.group)
+			node.Input = b.firstPrompt(turn.inputTokens, plan.group)
 		} else {
 			node.After = []trace.Edge{{
 				From:    int32(i - 1),
@@ -44,21 +44,21 @@ func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 				DelayMs: turn.thinkMs,
 			}}
 			node.Extends = int32(i - 1)
-			node.Input, node.Keep = a.nextPrompt(
+			node.Input, node.Keep = b.nextPrompt(
 				&task.Nodes[i-1],
-				turn.inputTokens+a.spec.imageTokens(),
+				turn.inputTokens+b.spec.imageTokens(),
 			)
 		}
 		node.InputTokens = int32(node.Input.Len())
 
 		// A prompt also has the images of all earlier turns.
-		if a.spec.Images > 0 {
+		if b.spec.Images > 0 {
 			node.Details = &trace.Details{
-				Images:      int32((i + 1) * a.spec.Images),
-				ImageTokens: int32(i+1) * a.spec.imageTokens(),
+				Images:      int32((i + 1) * b.spec.Images),
+				ImageTokens: int32(i+1) * b.spec.imageTokens(),
 			}
 		}
-		if a.spec.KeepOutput {
+		if b.spec.KeepOutput {
 			node.Output = token.Stream(token.Identity(node.ID), int(turn.outputTokens))
 		}
 	}
@@ -68,28 +68,28 @@ func (a *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 // firstPrompt builds a task's first prompt: the system prefix, then input tokens whose leading blocks
 // are shared with the group. A partial last block is never shared, so later turns stay unique to
 // the task.
-func (a *taskBuilder) firstPrompt(input int32, group uint64) *token.Seq {
-	blockSize := int32(a.spec.BlockSize)
-	systemTokens := int32(a.spec.SystemPrefixTokens)
-	sharedBlocks := a.spec.groupBlocks(input)
-	input += a.spec.imageTokens()
-	inputBlocks := numBlocks(input, blockSize)
+func (b *taskBuilder) firstPrompt(inputTokens int32, group uint64) *token.Seq {
+	blockSize := int32(b.spec.BlockSize)
+	systemTokens := int32(b.spec.SystemPrefixTokens)
+	sharedBlocks := b.spec.groupBlocks(inputTokens)
+	inputTokens += b.spec.imageTokens()
+	inputBlocks := numBlocks(inputTokens, blockSize)
 
 	ids := make([]uint64, 0, systemTokens/blockSize+inputBlocks)
-	for b := range systemTokens / blockSize {
-		ids = append(ids, systemID(b))
+	for block := range systemTokens / blockSize {
+		ids = append(ids, systemID(block))
 	}
-	for b := range sharedBlocks {
-		ids = append(ids, groupID(group, b))
+	for block := range sharedBlocks {
+		ids = append(ids, groupID(group, block))
 	}
-	ids = a.appendNewIDs(ids, inputBlocks-sharedBlocks)
-	return token.Blocks(ids, int(blockSize), int(systemTokens+input), 0)
+	ids = b.appendNewIDs(ids, inputBlocks-sharedBlocks)
+	return token.Blocks(ids, int(blockSize), int(systemTokens+inputTokens), 0)
 }
 
 // groupBlocks returns how many leading blocks of a first input its group shares.
-func (s *Spec) groupBlocks(input int32) int32 {
-	size := int32(s.BlockSize)
-	return min(int32(math.Round(float64(numBlocks(input, size))*s.SharedPrefixRatio)), input/size)
+func (s *Spec) groupBlocks(inputTokens int32) int32 {
+	blockSize := int32(s.BlockSize)
+	return min(int32(math.Round(float64(numBlocks(inputTokens, blockSize))*s.SharedPrefixRatio)), inputTokens/blockSize)
 }
 
 // nextPrompt builds the prompt of a later turn by adding input tokens to the previous context. It
@@ -97,15 +97,15 @@ func (s *Spec) groupBlocks(input int32) int32 {
 //
 // If outputs are not kept, every prompt is a plain list of block ids, and a partial block keeps its
 // id as it fills. Otherwise new blocks start where the output ends.
-func (a *taskBuilder) nextPrompt(prev *trace.Node, input int32) (prompt *token.Seq, keep int32) {
-	blockSize := int32(a.spec.BlockSize)
-	if a.spec.KeepOutput {
+func (b *taskBuilder) nextPrompt(prev *trace.Node, inputTokens int32) (prompt *token.Seq, keep int32) {
+	blockSize := int32(b.spec.BlockSize)
+	if b.spec.KeepOutput {
 		keep = prev.InputTokens + prev.OutputTokens
 		context := prev.Input.Extend(int(prev.InputTokens), prev.Output)
-		ids := a.appendNewIDs(nil, numBlocks(input, blockSize))
+		ids := b.appendNewIDs(nil, numBlocks(inputTokens, blockSize))
 		return context.Extend(
 			int(keep),
-			token.Blocks(ids, int(blockSize), int(input), 0),
+			token.Blocks(ids, int(blockSize), int(inputTokens), 0),
 		), keep
 	}
 
@@ -117,18 +117,18 @@ func (a *taskBuilder) nextPrompt(prev *trace.Node, input int32) (prompt *token.S
 	}
 
 	keep = prev.InputTokens - partialTokens
-	ids = a.appendNewIDs(ids, numBlocks(partialTokens+input, blockSize)-int32(len(ids)))
+	ids = b.appendNewIDs(ids, numBlocks(partialTokens+inputTokens, blockSize)-int32(len(ids)))
 	return prev.Input.Extend(
 		int(keep),
-		token.Blocks(ids, int(blockSize), int(partialTokens+input), 0),
+		token.Blocks(ids, int(blockSize), int(partialTokens+inputTokens), 0),
 	), keep
 }
 
 // appendNewIDs appends n unused ids.
-func (a *taskBuilder) appendNewIDs(ids []uint64, n int32) []uint64 {
+func (b *taskBuilder) appendNewIDs(ids []uint64, n int32) []uint64 {
 	for range n {
-		ids = append(ids, a.nextBlockID)
-		a.nextBlockID++
+		ids = append(ids, b.nextBlockID)
+		b.nextBlockID++
 	}
 	return ids
 }

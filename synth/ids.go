@@ -22,6 +22,6 @@ func systemID(block int32) uint64 { return systemIDBase | uint64(block) }
 func groupID(group uint64, block int32) uint64 { return groupIDBase | group<<32 | uint64(block) }
 
 // numBlocks returns the number of blocks needed for n tokens.
-func numBlocks(n, size int32) int32 {
-	return int32((int64(n) + int64(size) - 1) / int64(size))
+func numBlocks(n, blockSize int32) int32 {
+	return int32((int64(n) + int64(blockSize) - 1) / int64(blockSize))
 }

@@ -90,7 +90,7 @@ const maxTurns = 1_000_000
 const maxTimeMs = (1 << 53) / 1000
 
 // validate rejects a plan that a trace or the memory cannot hold.
-func (p *taskPlan) validate(s *Spec) error {
+func (p *taskPlan) validate(spec *Spec) error {
 	if p.releaseMs > maxTimeMs {
 		return usererr.New("it would arrive at %v ms, after the limit of %d ms", p.releaseMs, int64(maxTimeMs)).
 			Remedy("Raise the rate, or generate fewer tasks.")
@@ -100,17 +100,17 @@ func (p *taskPlan) validate(s *Spec) error {
 			Remedy("Lower the number of turns.")
 	}
 
-	inputTokens := int64(s.SystemPrefixTokens)
-	for i, t := range p.turns {
-		inputTokens += int64(t.inputTokens) + int64(s.imageTokens())
-		if t.thinkMs > maxTimeMs {
+	inputTokens := int64(spec.SystemPrefixTokens)
+	for i, turn := range p.turns {
+		inputTokens += int64(turn.inputTokens) + int64(spec.imageTokens())
+		if turn.thinkMs > maxTimeMs {
 			return usererr.Invalid(
 				fmt.Sprintf("the think time of turn %d", i),
-				t.thinkMs,
+				turn.thinkMs,
 				fmt.Sprintf("at most %d ms", int64(maxTimeMs)),
 			)
 		}
-		if totalTokens := t.promptTokens + int64(t.outputTokens); totalTokens > math.MaxInt32 {
+		if totalTokens := turn.promptTokens + int64(turn.outputTokens); totalTokens > math.MaxInt32 {
 			return usererr.Invalid(
 				fmt.Sprintf("the prompt of turn %d with its output", i),
 				totalTokens,
@@ -119,12 +119,12 @@ func (p *taskPlan) validate(s *Spec) error {
 		}
 	}
 
-	if ids := inputTokens / int64(s.BlockSize); ids > tasks.MaxBlockIDs {
+	if ids := inputTokens / int64(spec.BlockSize); ids > tasks.MaxBlockIDs {
 		return usererr.New(
 			"its %s input tokens need %s block ids with a block_size of %d, but a task may have at most %s",
 			human.Count(float64(inputTokens)),
 			human.Count(float64(ids)),
-			s.BlockSize,
+			spec.BlockSize,
 			human.Count(tasks.MaxBlockIDs)).
 			Remedy("Raise block_size, or lower system_prefix_tokens, input, turn_input or turns.")
 	}

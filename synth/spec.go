@@ -127,20 +127,20 @@ func (s Spec) buildDistributions() (distributions, error) {
 }
 
 // checkPrefixes validates the shared prefix settings.
-func (s Spec) checkPrefixes(p *setting.Problems) {
-	p.Check(s.SystemPrefixTokens >= 0 &&
+func (s Spec) checkPrefixes(problems *setting.Problems) {
+	problems.Check(s.SystemPrefixTokens >= 0 &&
 		s.SystemPrefixTokens <= math.MaxInt32 &&
 		s.SystemPrefixTokens%max(s.BlockSize, 1) == 0,
 		"system_prefix_tokens",
 		s.SystemPrefixTokens,
 		fmt.Sprintf("a multiple of block_size %d, below 2^31", s.BlockSize))
-	p.Check(
+	problems.Check(
 		s.PrefixGroups >= 0 && s.PrefixGroups <= maxGroups,
 		"prefix_groups",
 		s.PrefixGroups,
 		"from 0 to "+human.Count(maxGroups),
 	)
-	p.Check(
+	problems.Check(
 		s.SharedPrefixRatio >= 0 && s.SharedPrefixRatio <= 1,
 		"shared_prefix_ratio",
 		s.SharedPrefixRatio,
@@ -148,10 +148,10 @@ func (s Spec) checkPrefixes(p *setting.Problems) {
 	)
 
 	if s.SharedPrefixRatio != 0 && s.PrefixGroups <= 0 {
-		p.Add(neededByError("shared_prefix_ratio", "prefix_groups", s.PrefixGroups, 1))
+		problems.Add(neededByError("shared_prefix_ratio", "prefix_groups", s.PrefixGroups, 1))
 	}
 	if s.PrefixGroups != 0 && s.SharedPrefixRatio <= 0 {
-		p.Add(neededByError("prefix_groups", "shared_prefix_ratio", s.SharedPrefixRatio, 0.5))
+		problems.Add(neededByError("prefix_groups", "shared_prefix_ratio", s.SharedPrefixRatio, 0.5))
 	}
 }
 

@@ -22,22 +22,22 @@ type Trace struct {
 }
 
 // New checks the spec and samples all tasks once to count them.
-func New(s Spec) (*Trace, error) {
-	s = s.withDefaults()
-	dists, err := s.buildDistributions()
+func New(spec Spec) (*Trace, error) {
+	spec = spec.withDefaults()
+	dists, err := spec.buildDistributions()
 	if err != nil {
 		return nil, err
 	}
 
-	canonical, err := json.Marshal(s)
+	canonical, err := json.Marshal(spec)
 	if err != nil {
 		return nil, fmt.Errorf("digest of the spec: %w", err)
 	}
-	t := &Trace{spec: s, dists: dists}
+	t := &Trace{spec: spec, dists: dists}
 	t.header = trace.Header{
 		Format:    Format,
 		Depth:     trace.Blocks,
-		BlockSize: s.BlockSize,
+		BlockSize: spec.BlockSize,
 		IDs:       "global",
 		Source:    trace.Origin{Format: Format, Digest: fmt.Sprintf("sha256:%x", sha256.Sum256(canonical))},
 	}

@@ -49,8 +49,8 @@ func (s *Seq) Words(dst []uint64, blockSize int) []uint64 {
 	return s.WordsWith(nil, dst, blockSize)
 }
 
-// WordsWith is like [Seq.Words] but reuses c, if not nil, to avoid allocations.
-func (s *Seq) WordsWith(c *Scratch, dst []uint64, blockSize int) []uint64 {
+// WordsWith is like [Seq.Words] but reuses scratch, if not nil, to avoid allocations.
+func (s *Seq) WordsWith(scratch *Scratch, dst []uint64, blockSize int) []uint64 {
 	if ids, blocksPerID, ok := s.alignedBlockIDs(blockSize); ok {
 		n := s.Len() / blockSize
 		dst = slices.Grow(dst, n)[:len(dst)+n]
@@ -64,12 +64,12 @@ func (s *Seq) WordsWith(c *Scratch, dst []uint64, blockSize int) []uint64 {
 		return dst
 	}
 
-	return c.appendHashes(s, dst, blockSize, false)
+	return scratch.appendHashes(s, dst, blockSize, false)
 }
 
 // alignedBlockIDs returns the trace's block ids if each covers a whole number of blocks. This is the
 // common case and needs no splitting.
-func (s *Seq) alignedBlockIDs(blockSize int) (ids []uint64, each int, ok bool) {
+func (s *Seq) alignedBlockIDs(blockSize int) (ids []uint64, blocksPerID int, ok bool) {
 	if s == nil ||
 		s.parent != nil ||
 		s.leaf.BlockIDs == nil ||
@@ -228,24 +228,24 @@ type blockWalker struct {
 }
 
 // feedLeaf feeds tokens [from, to) of a leaf.
-func (w *blockWalker) feedLeaf(l *Leaf, from, to int) {
+func (w *blockWalker) feedLeaf(leaf *Leaf, from, to int) {
 	switch {
 	case from >= to:
-	case l.BlockIDs != nil:
+	case leaf.BlockIDs != nil:
 		if w.fastHasher != nil {
 			// Complete the block in progress, because the fast path must begin at a block boundary.
 			begin := min(to, from+(w.blockSize-w.block.numTokens)%w.blockSize)
-			w.feedTraceBlocks(l, from, begin)
-			from = w.fastHasher.hashFullBlocks(l, begin, to)
+			w.feedTraceBlocks(leaf, from, begin)
+			from = w.fastHasher.hashFullBlocks(leaf, begin, to)
 		}
-		w.feedTraceBlocks(l, from, to)
-	case l.Tokens != nil:
-		w.feedTokens(l.Tokens[from:to])
+		w.feedTraceBlocks(leaf, from, to)
+	case leaf.Tokens != nil:
+		w.feedTokens(leaf.Tokens[from:to])
 	default:
 		w.feedRun(tokenRun{
 			kind: streamRun,
-			id:   l.Stream,
-			pos:  l.Offset + from,
+			id:   leaf.Stream,
+			pos:  leaf.Offset + from,
 			n:    to - from,
 		})
 	}
@@ -266,30 +266,30 @@ func (w *blockWalker) feedTraceBlocks(l *Leaf, from, to int) {
 }
 
 // feedRun feeds a constant run or a stream.
-func (w *blockWalker) feedRun(r tokenRun) {
-	for r.n > 0 {
+func (w *blockWalker) feedRun(run tokenRun) {
+	for run.n > 0 {
 		// At a block boundary, one visit covers all full blocks of the run.
-		if w.block.numTokens == 0 && r.n >= w.blockSize {
-			numBlocks := r.n / w.blockSize
-			firstBlock := r
+		if w.block.numTokens == 0 && run.n >= w.blockSize {
+			numBlocks := run.n / w.blockSize
+			firstBlock := run
 			firstBlock.n = w.blockSize
 			w.block.runs = append(w.block.runs[:0], firstBlock)
 			w.visit(&w.block, numBlocks)
 			w.block.runs = w.block.runs[:0]
 
-			r.n -= numBlocks * w.blockSize
-			if r.kind == streamRun {
-				r.pos += numBlocks * w.blockSize
+			run.n -= numBlocks * w.blockSize
+			if run.kind == streamRun {
+				run.pos += numBlocks * w.blockSize
 			}
 			continue
 		}
 
-		piece := r
-		piece.n = min(r.n, w.blockSize-w.block.numTokens)
+		piece := run
+		piece.n = min(run.n, w.blockSize-w.block.numTokens)
 		w.block.add(piece)
-		r.n -= piece.n
-		if r.kind == streamRun {
-			r.pos += piece.n
+		run.n -= piece.n
+		if run.kind == streamRun {
+			run.pos += piece.n
 		}
 		w.flushIfFull()
 	}

@@ -8,8 +8,8 @@ package token
 // [Seq.Words], and mean the same only at the same position.
 type Packed []uint64
 
-// Pack returns the packed hashes of the full blocks of s, in the storage of dst. c may be nil.
-func (s *Seq) Pack(c *Scratch, dst Packed, blockSize int) Packed {
+// Pack returns the packed hashes of the full blocks of s, in the storage of dst. scratch may be nil.
+func (s *Seq) Pack(scratch *Scratch, dst Packed, blockSize int) Packed {
 	if ids, blocksPerID, ok := s.alignedBlockIDs(blockSize); ok {
 		dst = dst[:0]
 		for block, numBlocks := 0, s.Len()/blockSize; block < numBlocks; block += blocksPerID {
@@ -17,7 +17,7 @@ func (s *Seq) Pack(c *Scratch, dst Packed, blockSize int) Packed {
 		}
 		return dst
 	}
-	return c.appendHashes(s, dst[:0], blockSize, true)
+	return scratch.appendHashes(s, dst[:0], blockSize, true)
 }
 
 // appendRun appends n blocks that have the same hash.

@@ -65,23 +65,23 @@ func (r *Runs) Mismatch(o *Runs, from, limit int) int {
 	return limit
 }
 
-func (s *leafSpan) mismatch(o *leafSpan, pos, end int) int {
-	if s.leaf == o.leaf && s.start == o.start {
+func (s *leafSpan) mismatch(other *leafSpan, pos, end int) int {
+	if s.leaf == other.leaf && s.start == other.start {
 		return end
 	}
 
-	if a, b := s.leaf.Tokens, o.leaf.Tokens; a != nil && b != nil {
-		for pos < end && a[pos-s.start] == b[pos-o.start] {
+	if a, b := s.leaf.Tokens, other.leaf.Tokens; a != nil && b != nil {
+		for pos < end && a[pos-s.start] == b[pos-other.start] {
 			pos++
 		}
 		return pos
 	}
 
 	// If the trace blocks of both leaves line up, equal ids can be skipped without hashing.
-	sameLayout := s.start == o.start &&
-		s.leaf.BlockSize == o.leaf.BlockSize &&
-		s.leaf.Scope == o.leaf.Scope
-	if a, b := s.leaf.BlockIDs, o.leaf.BlockIDs; sameLayout && a != nil && b != nil {
+	sameLayout := s.start == other.start &&
+		s.leaf.BlockSize == other.leaf.BlockSize &&
+		s.leaf.Scope == other.leaf.Scope
+	if a, b := s.leaf.BlockIDs, other.leaf.BlockIDs; sameLayout && a != nil && b != nil {
 		for i := (pos - s.start) / s.leaf.BlockSize; pos < end && a[i] == b[i]; i++ {
 			pos = s.start + (i+1)*s.leaf.BlockSize
 		}
@@ -89,7 +89,7 @@ func (s *leafSpan) mismatch(o *leafSpan, pos, end int) int {
 
 	for pos < end {
 		a, endA := s.runAt(pos)
-		b, endB := o.runAt(pos)
+		b, endB := other.runAt(pos)
 		if a != b {
 			return pos
 		}

@@ -23,46 +23,46 @@ const (
 )
 
 // appendHashes appends the block hashes of s to dst, which must be empty if they are packed.
-func (c *Scratch) appendHashes(s *Seq, dst []uint64, blockSize int, packed bool) []uint64 {
-	usesCache := c != nil && s != nil && s.depth >= milestoneInterval
-	if c == nil {
-		c = new(Scratch)
+func (sc *Scratch) appendHashes(s *Seq, dst []uint64, blockSize int, packed bool) []uint64 {
+	usesCache := sc != nil && s != nil && s.depth >= milestoneInterval
+	if sc == nil {
+		sc = new(Scratch)
 	}
-	if c.visit == nil {
-		c.visit = c.addBlocks
-		c.fastHasher = c
+	if sc.visit == nil {
+		sc.visit = sc.addBlocks
+		sc.fastHasher = sc
 	}
 
 	// The remembered hashes are valid for only one block size and format.
-	if blockSize != c.blockSize || packed != c.packed || len(c.recentHashes) > maxSessions {
-		c.recentHashes = nil
-		c.olderHashes = nil
+	if blockSize != sc.blockSize || packed != sc.packed || len(sc.recentHashes) > maxSessions {
+		sc.recentHashes = nil
+		sc.olderHashes = nil
 	}
-	if c.generationTurns == turnsPerGeneration {
-		c.olderHashes = c.recentHashes
-		c.recentHashes = nil
-		c.generationTurns = 0
+	if sc.generationTurns == turnsPerGeneration {
+		sc.olderHashes = sc.recentHashes
+		sc.recentHashes = nil
+		sc.generationTurns = 0
 	}
-	c.packed = packed
+	sc.packed = packed
 
 	if !usesCache {
-		c.hashes = dst
+		sc.hashes = dst
 		if !packed {
-			c.hashes = slices.Grow(dst, s.Len()/max(blockSize, 1))
+			sc.hashes = slices.Grow(dst, s.Len()/max(blockSize, 1))
 		}
-		c.hashFrom(s, blockSize, 0)
-		return c.hashes
+		sc.hashFrom(s, blockSize, 0)
+		return sc.hashes
 	}
 
 	// Hash only what follows the remembered blocks, and remember the result under the newest milestone.
 	milestone := s.ancestor(s.depth - s.depth%milestoneInterval)
-	c.hashFrom(s, blockSize, c.restoreHashes(milestone, blockSize))
-	if c.recentHashes == nil {
-		c.recentHashes = map[*Seq][]uint64{}
+	sc.hashFrom(s, blockSize, sc.restoreHashes(milestone, blockSize))
+	if sc.recentHashes == nil {
+		sc.recentHashes = map[*Seq][]uint64{}
 	}
-	c.recentHashes[milestone] = c.hashes
-	c.generationTurns++
-	return append(dst, c.hashes...)
+	sc.recentHashes[milestone] = sc.hashes
+	sc.generationTurns++
+	return append(dst, sc.hashes...)
 }
 
 // leafHashes holds the hashes of the blocks that end in the leaf of a sequence.
@@ -73,83 +73,83 @@ type leafHashes struct {
 
 // hashFrom adds the hashes of s from token from on, which must begin a block. Blocks that span several trace blocks
 // must really be hashed, so each turn of a session caches the hashes of its leaf.
-func (c *Scratch) hashFrom(s *Seq, blockSize, from int) {
+func (sc *Scratch) hashFrom(s *Seq, blockSize, from int) {
 	isTurn := s != nil && s.depth > 1 // a single call has a prompt and an output
-	if c.packed || !isTurn || !s.ancestor(0).leaf.isFinerThan(blockSize) {
-		c.walk(s, blockSize, from, s.Len())
+	if sc.packed || !isTurn || !s.ancestor(0).leaf.isFinerThan(blockSize) {
+		sc.walk(s, blockSize, from, s.Len())
 		return
 	}
 
-	c.blockSize = blockSize
+	sc.blockSize = blockSize
 	first := from / blockSize
 	end := s.Len() / blockSize
-	offset := len(c.hashes) - first // where block 0 would be
-	hashes := slices.Grow(c.hashes, end-first)[:offset+end]
+	offset := len(sc.hashes) - first // where block 0 would be
+	hashes := slices.Grow(sc.hashes, end-first)[:offset+end]
 
 	// Fill in the hashes from the back, one ancestor's leaf at a time.
 	for ; end > first; s = s.parent {
 		parentBlocks := s.keep / blockSize
 		if start := max(first, parentBlocks); start < end {
-			copy(hashes[offset+start:offset+end], c.hashLeaf(s)[start-parentBlocks:])
+			copy(hashes[offset+start:offset+end], sc.hashLeaf(s)[start-parentBlocks:])
 			end = start
 		}
 	}
-	c.hashes = hashes
+	sc.hashes = hashes
 }
 
 func (l *Leaf) isFinerThan(size int) bool { return l.BlockIDs != nil && l.BlockSize < size }
 
-// hashLeaf returns the [leafHashes] of s. It may replace c.hashes.
-func (c *Scratch) hashLeaf(s *Seq) []uint64 {
-	if cached, ok := s.cachedHashes.Load().(*leafHashes); ok && cached.blockSize == c.blockSize {
+// hashLeaf returns the [leafHashes] of s. It may replace sc.hashes.
+func (sc *Scratch) hashLeaf(s *Seq) []uint64 {
+	if cached, ok := s.cachedHashes.Load().(*leafHashes); ok && cached.blockSize == sc.blockSize {
 		return cached.hashes
 	}
 
-	parentBlocks := s.keep / c.blockSize
-	c.hashes = make([]uint64, 0, s.Len()/c.blockSize-parentBlocks)
-	c.walk(s, c.blockSize, parentBlocks*c.blockSize, s.Len())
-	s.cachedHashes.Store(&leafHashes{c.blockSize, c.hashes})
-	return c.hashes
+	parentBlocks := s.keep / sc.blockSize
+	sc.hashes = make([]uint64, 0, s.Len()/sc.blockSize-parentBlocks)
+	sc.walk(s, sc.blockSize, parentBlocks*sc.blockSize, s.Len())
+	s.cachedHashes.Store(&leafHashes{sc.blockSize, sc.hashes})
+	return sc.hashes
 }
 
-// restoreHashes starts c.hashes with what is remembered of a milestone or an earlier one, and returns how many tokens
+// restoreHashes starts sc.hashes with what is remembered of a milestone or an earlier one, and returns how many tokens
 // that covers. Whatever extends a sequence begins with the tokens that the sequence keeps of its parent.
-func (c *Scratch) restoreHashes(milestone *Seq, blockSize int) (tokens int) {
-	c.hashes = nil
+func (sc *Scratch) restoreHashes(milestone *Seq, blockSize int) (tokens int) {
+	sc.hashes = nil
 	for ; milestone.depth > 0; milestone = milestone.ancestor(milestone.depth - milestoneInterval) {
-		hashes, blocks := c.recentHashes[milestone], milestone.keep/blockSize
+		hashes, blocks := sc.recentHashes[milestone], milestone.keep/blockSize
 		if hashes == nil {
-			hashes = c.olderHashes[milestone]
+			hashes = sc.olderHashes[milestone]
 		}
 		if hashes == nil || blocks == 0 {
 			continue
 		}
 
-		// The entry must go, because c.hashes takes over its array and will overwrite the end.
-		delete(c.recentHashes, milestone)
-		delete(c.olderHashes, milestone)
-		if c.packed {
-			c.hashes = Packed(hashes).Runs(0, blocks)
-			c.hashes[len(c.hashes)-2] = uint64(blocks)
+		// The entry must go, because sc.hashes takes over its array and will overwrite the end.
+		delete(sc.recentHashes, milestone)
+		delete(sc.olderHashes, milestone)
+		if sc.packed {
+			sc.hashes = Packed(hashes).Runs(0, blocks)
+			sc.hashes[len(sc.hashes)-2] = uint64(blocks)
 		} else {
-			c.hashes = hashes[:blocks]
+			sc.hashes = hashes[:blocks]
 		}
 		return blocks * blockSize
 	}
 	return 0
 }
 
-func (c *Scratch) addBlocks(b *block, repeat int) {
-	if c.packed {
-		p := Packed(c.hashes)
-		c.hashes = p.appendRun(repeat, b.runHash(p.Len()*c.blockSize))
+func (sc *Scratch) addBlocks(b *block, repeat int) {
+	if sc.packed {
+		p := Packed(sc.hashes)
+		sc.hashes = p.appendRun(repeat, b.runHash(p.Len()*sc.blockSize))
 		return
 	}
 
-	hashes, hash := c.hashes, b.contentHash()
+	hashes, hash := sc.hashes, b.contentHash()
 	for range repeat {
 		hashes = append(hashes, hash)
 		hash = b.nextContentHash(hash)
 	}
-	c.hashes = hashes
+	sc.hashes = hashes
 }

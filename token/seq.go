@@ -126,11 +126,11 @@ func IDs(ids []uint32) *Seq {
 
 // Stream returns n tokens that are identified only by their producer and position: generated
 // output, or a prompt of which only the length is known. [Identity] computes maker from a name.
-func Stream(maker uint64, n int) *Seq {
+func Stream(producer uint64, n int) *Seq {
 	if n < 0 {
 		panic("token: negative length")
 	}
-	return &Seq{leaf: Leaf{Stream: maker, Length: n}}
+	return &Seq{leaf: Leaf{Stream: producer, Length: n}}
 }
 
 // Identity turns a name into the number that [Stream] and scopes use. It is

@@ -9,21 +9,21 @@ func (s *Seq) Skip(n int) (rest *Seq) {
 			continue
 		}
 
-		l := p.leaf.firstTokens(p.numTokens)
-		l.Length -= n
+		leaf := p.leaf.firstTokens(p.numTokens)
+		leaf.Length -= n
 		switch {
-		case l.BlockIDs != nil: // the remainder of the split block becomes its own leaf
-			l.BlockIDs = l.BlockIDs[n/l.BlockSize:]
-			head := l.firstTokens(min(l.BlockSize-n%l.BlockSize, l.Length))
+		case leaf.BlockIDs != nil: // the remainder of the split block becomes its own leaf
+			leaf.BlockIDs = leaf.BlockIDs[n/leaf.BlockSize:]
+			head := leaf.firstTokens(min(leaf.BlockSize-n%leaf.BlockSize, leaf.Length))
 			rest = rest.withLeaf(rest.Len(), head)
-			l.BlockIDs, l.Length = l.BlockIDs[1:], l.Length-head.Length
-		case l.Tokens != nil:
-			l.Tokens = l.Tokens[n:]
+			leaf.BlockIDs, leaf.Length = leaf.BlockIDs[1:], leaf.Length-head.Length
+		case leaf.Tokens != nil:
+			leaf.Tokens = leaf.Tokens[n:]
 		default:
-			l.Offset += n
+			leaf.Offset += n
 		}
 
-		rest, n = rest.withLeaf(rest.Len(), l), 0
+		rest, n = rest.withLeaf(rest.Len(), leaf), 0
 	}
 	return rest
 }

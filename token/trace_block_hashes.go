@@ -10,39 +10,39 @@ import (
 // hashFullBlocks adds the hashes of the full blocks among tokens [from, to) of a leaf with block ids, and returns where
 // the last one ends. A block must begin at from. The hashes are those of [block.contentHash], but the tokens are not
 // cut into runs first.
-func (c *Scratch) hashFullBlocks(l *Leaf, from, to int) int {
-	blockSize, blocksPerID := c.blockSize, l.BlockSize/c.blockSize
-	ids := l.BlockIDs[from/l.BlockSize:]
-	tokensLeft := l.BlockSize - from%l.BlockSize // tokens of ids[0] that have no hash yet
+func (sc *Scratch) hashFullBlocks(leaf *Leaf, from, to int) int {
+	blockSize, blocksPerID := sc.blockSize, leaf.BlockSize/sc.blockSize
+	ids := leaf.BlockIDs[from/leaf.BlockSize:]
+	tokensLeft := leaf.BlockSize - from%leaf.BlockSize // tokens of ids[0] that have no hash yet
 
 	// If no block straddles two trace blocks, all complete trace blocks can be added at once.
-	if aligned := tokensLeft == l.BlockSize && blocksPerID*blockSize == l.BlockSize; aligned && !c.packed {
-		n := (to - from) / l.BlockSize
-		c.hashes = appendAlignedHashes(c.hashes, l.Scope, ids[:n], blocksPerID)
+	if aligned := tokensLeft == leaf.BlockSize && blocksPerID*blockSize == leaf.BlockSize; aligned && !sc.packed {
+		n := (to - from) / leaf.BlockSize
+		sc.hashes = appendAlignedHashes(sc.hashes, leaf.Scope, ids[:n], blocksPerID)
 		ids = ids[n:]
-		from += n * l.BlockSize
+		from += n * leaf.BlockSize
 	}
 
 	for to-from >= blockSize {
 		if tokensLeft == 0 {
 			ids = ids[1:]
-			tokensLeft = l.BlockSize
+			tokensLeft = leaf.BlockSize
 		}
 
 		if tokensLeft < blockSize {
 			var hash uint64
-			hash, ids, tokensLeft = c.straddlingHash(l, ids, tokensLeft)
-			c.addRepeated(hash, 1)
+			hash, ids, tokensLeft = sc.straddlingHash(leaf, ids, tokensLeft)
+			sc.addRepeated(hash, 1)
 			from += blockSize
 			continue
 		}
 
 		// All blocks inside the current trace block have the same hash.
 		n := blocksPerID
-		if tokens := min(tokensLeft, to-from); tokens < l.BlockSize {
+		if tokens := min(tokensLeft, to-from); tokens < leaf.BlockSize {
 			n = tokens / blockSize
 		}
-		c.addRepeated(constantHash(l.Scope, ids[0]), n)
+		sc.addRepeated(constantHash(leaf.Scope, ids[0]), n)
 		from += n * blockSize
 		tokensLeft -= n * blockSize
 	}
@@ -65,27 +65,27 @@ func appendAlignedHashes(hashes []uint64, scope uint64, ids []uint64, blocksPerI
 
 // straddlingHash returns the hash of a block that begins with the last tokens of trace block ids[0] and goes
 // on in later ones. It also returns the ids from the last one that it used, and the tokens left of that.
-func (c *Scratch) straddlingHash(l *Leaf, ids []uint64, tokens int) (hash uint64, rest []uint64, tokensLeft int) {
-	buf := c.block.buf[:0]
+func (sc *Scratch) straddlingHash(leaf *Leaf, ids []uint64, firstRunLen int) (hash uint64, rest []uint64, tokensLeft int) {
+	buf := sc.block.buf[:0]
 	id := ids[0]
-	runLen := tokens
-	for missing := c.blockSize - tokens; missing > 0; missing -= l.BlockSize {
+	runLen := firstRunLen
+	for missing := sc.blockSize - firstRunLen; missing > 0; missing -= leaf.BlockSize {
 		ids = ids[1:]
 		if ids[0] != id {
-			buf = appendConstant(buf, l.Scope, id, runLen)
+			buf = appendConstant(buf, leaf.Scope, id, runLen)
 			id = ids[0]
 			runLen = 0
 		}
-		runLen += min(missing, l.BlockSize)
-		tokensLeft = l.BlockSize - missing
+		runLen += min(missing, leaf.BlockSize)
+		tokensLeft = leaf.BlockSize - missing
 	}
 
 	// If all the trace blocks have the same id, the block is a single constant run.
-	if runLen == c.blockSize {
-		return constantHash(l.Scope, id), ids, tokensLeft
+	if runLen == sc.blockSize {
+		return constantHash(leaf.Scope, id), ids, tokensLeft
 	}
-	c.block.buf = appendConstant(buf, l.Scope, id, runLen)
-	return xxh3.HashSeed(c.block.buf, hashSeed), ids, tokensLeft
+	sc.block.buf = appendConstant(buf, leaf.Scope, id, runLen)
+	return xxh3.HashSeed(sc.block.buf, hashSeed), ids, tokensLeft
 }
 
 // appendConstant encodes n tokens of a trace block for [block.localHash].
@@ -105,14 +105,14 @@ func constantHash(scope, id uint64) uint64 {
 }
 
 // addRepeated adds n blocks that have the same hash.
-func (c *Scratch) addRepeated(hash uint64, n int) {
-	if c.packed {
-		c.hashes = Packed(c.hashes).appendRun(n, hash)
+func (sc *Scratch) addRepeated(hash uint64, n int) {
+	if sc.packed {
+		sc.hashes = Packed(sc.hashes).appendRun(n, hash)
 		return
 	}
-	hashes := c.hashes
+	hashes := sc.hashes
 	for range n {
 		hashes = append(hashes, hash)
 	}
-	c.hashes = hashes
+	sc.hashes = hashes
 }

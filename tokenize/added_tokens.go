@@ -10,8 +10,8 @@ import (
 // addedTokenIndex indexes added tokens by first byte, longest first.
 type addedTokenIndex [256][]*addedToken
 
-func (t *addedTokenIndex) add(token *addedToken) {
-	group := &t[token.Content[0]]
+func (x *addedTokenIndex) add(token *addedToken) {
+	group := &x[token.Content[0]]
 	i, _ := slices.BinarySearchFunc(*group, token, func(x, y *addedToken) int {
 		return len(y.Content) - len(x.Content)
 	})
@@ -26,10 +26,10 @@ type segment struct {
 
 // split splits text at its added tokens, preferring the longest match. It honours their lstrip,
 // rstrip and single_word flags.
-func (t *addedTokenIndex) split(text string) (segments []segment) {
+func (x *addedTokenIndex) split(text string) (segments []segment) {
 	plainStart := 0 // start of the text not yet in segments
 	for pos := 0; pos < len(text); {
-		token := t.matchPrefix(text[pos:])
+		token := x.matchPrefix(text[pos:])
 		if token == nil {
 			pos++
 			continue
@@ -61,8 +61,8 @@ func (t *addedTokenIndex) split(text string) (segments []segment) {
 }
 
 // matchPrefix returns the added token at the start of text, or nil.
-func (t *addedTokenIndex) matchPrefix(text string) *addedToken {
-	for _, token := range t[text[0]] {
+func (x *addedTokenIndex) matchPrefix(text string) *addedToken {
+	for _, token := range x[text[0]] {
 		if strings.HasPrefix(text, token.Content) {
 			return token
 		}

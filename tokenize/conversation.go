@@ -60,12 +60,12 @@ func Normalize(messages, tools json.RawMessage) (m, t json.RawMessage, err error
 	return templateFeatures{}.normalize(messages, tools)
 }
 
-func (t templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMessage, json.RawMessage, error) {
+func (f templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMessage, json.RawMessage, error) {
 	var list []message
 	if err := decodeClientJSON(messages, &list); err != nil {
 		return nil, nil, fmt.Errorf("messages: %w", err)
 	}
-	list, err := t.normalizeMessages(list)
+	list, err := f.normalizeMessages(list)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -77,13 +77,13 @@ func (t templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMe
 	return mustMarshal(list), tools, nil
 }
 
-func (t templateFeatures) normalizeMessages(list []message) ([]message, error) {
+func (f templateFeatures) normalizeMessages(list []message) ([]message, error) {
 	// For a template without the developer role, such messages are merged into the system message, which needs their
 	// content as strings.
-	mergeSystem := !t.acceptsDeveloper &&
+	mergeSystem := !f.acceptsDeveloper &&
 		slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
 	for i := range list {
-		if err := list[i].normalize(t.acceptsParts && !(mergeSystem && list[i].isSystem())); err != nil {
+		if err := list[i].normalize(f.acceptsParts && !(mergeSystem && list[i].isSystem())); err != nil {
 			return nil, fmt.Errorf("messages: %w", err)
 		}
 	}

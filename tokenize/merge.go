@@ -53,9 +53,9 @@ func (w *wordMerger) lookupMerge(i int) (result mergeResult, ok bool) {
 // flush applies all merges, appends the tokens to ids and resets w.
 func (w *wordMerger) flush(ids []uint32) []uint32 {
 	for len(w.candidates) > 0 {
-		m := w.candidates.Pop()
-		if result, ok := w.lookupMerge(m.leftIndex); ok && result.rank == m.rank { // skip stale entries
-			w.mergeWithNext(m.leftIndex, result.id)
+		candidate := w.candidates.Pop()
+		if result, ok := w.lookupMerge(candidate.leftIndex); ok && result.rank == candidate.rank { // skip stale entries
+			w.mergeWithNext(candidate.leftIndex, result.id)
 		}
 	}
 
@@ -88,6 +88,6 @@ type mergeCandidate struct {
 	leftIndex int
 }
 
-func (c mergeCandidate) Before(b mergeCandidate) bool {
-	return c.rank < b.rank || (c.rank == b.rank && c.leftIndex < b.leftIndex)
+func (c mergeCandidate) Before(other mergeCandidate) bool {
+	return c.rank < other.rank || (c.rank == other.rank && c.leftIndex < other.leftIndex)
 }

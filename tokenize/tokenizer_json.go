@@ -58,7 +58,7 @@ type addedToken struct {
 // mergeRule is a pair of tokens, written as "a b" or ["a","b"].
 type mergeRule [2]string
 
-func (m *mergeRule) UnmarshalJSON(text []byte) error {
+func (r *mergeRule) UnmarshalJSON(text []byte) error {
 	var pair []string
 	if text[0] == '[' {
 		if err := json.Unmarshal(text, &pair); err != nil {
@@ -75,7 +75,7 @@ func (m *mergeRule) UnmarshalJSON(text []byte) error {
 	if len(pair) != 2 {
 		return usererr.New("each entry of merges must be two tokens, but one is %s", text)
 	}
-	*m = mergeRule{pair[0], pair[1]}
+	*r = mergeRule{pair[0], pair[1]}
 	return nil
 }
 

@@ -112,7 +112,7 @@ var ErrNoRow = errors.New("not a row")
 // leaveOutError carries the reason for skipping a row.
 type leaveOutError struct{ reason string }
 
-func (l *leaveOutError) Error() string { return "left out: " + l.reason }
+func (e *leaveOutError) Error() string { return "left out: " + e.reason }
 
 // LeaveOut returns an error that [RowReader.Parse] can use to skip a row. The report counts skipped
 // rows by reason.

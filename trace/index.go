@@ -66,42 +66,42 @@ type indexBuilder struct {
 }
 
 // add records consecutive rows of one task.
-func (a *indexBuilder) add(l *Label, places []rowPosition) {
+func (b *indexBuilder) add(l *Label, places []rowPosition) {
 	// A row without a task id is always a new task.
-	taskNum, known := int32(len(a.rowsPerTask)), false
+	taskNum, known := int32(len(b.rowsPerTask)), false
 	if l.Task != "" {
 		id := token.Identity(l.Task)
-		taskNum, known = a.taskByIDHash[id]
+		taskNum, known = b.taskByIDHash[id]
 		if !known {
-			taskNum = int32(len(a.rowsPerTask))
-			a.taskByIDHash[id] = taskNum
+			taskNum = int32(len(b.rowsPerTask))
+			b.taskByIDHash[id] = taskNum
 		}
 	}
 	if !known {
-		a.rowsPerTask = append(a.rowsPerTask, 0)
+		b.rowsPerTask = append(b.rowsPerTask, 0)
 	}
 
-	a.rowsPerTask[taskNum] += int32(len(places))
+	b.rowsPerTask[taskNum] += int32(len(places))
 	for _, p := range places {
-		a.rows = append(a.rows, rowRef{p.offset, p.Line, int32(p.File.fileIndex)})
-		a.taskOfRow = append(a.taskOfRow, taskNum)
+		b.rows = append(b.rows, rowRef{p.offset, p.Line, int32(p.File.fileIndex)})
+		b.taskOfRow = append(b.taskOfRow, taskNum)
 	}
 }
 
 // build makes the rows of each task contiguous.
-func (a *indexBuilder) build() *taskIndex {
+func (b *indexBuilder) build() *taskIndex {
 	index := &taskIndex{
-		rows:  make([]rowRef, len(a.rows)),
-		tasks: make([]taskRef, len(a.rowsPerTask)),
+		rows:  make([]rowRef, len(b.rows)),
+		tasks: make([]taskRef, len(b.rowsPerTask)),
 	}
 	firstRow := int32(0)
-	for i, n := range a.rowsPerTask {
+	for i, n := range b.rowsPerTask {
 		index.tasks[i].firstRow = firstRow
 		firstRow += n
 	}
 
-	for i, row := range a.rows {
-		t := &index.tasks[a.taskOfRow[i]]
+	for i, row := range b.rows {
+		t := &index.tasks[b.taskOfRow[i]]
 		index.rows[t.firstRow+t.numRows] = row
 		t.numRows++
 	}

@@ -25,26 +25,26 @@ func InMemory(t Trace) (Trace, error) {
 // [Source], and the caller must not modify them.
 func Of(h Header, tasks ...*Task) Trace {
 	m := &memoryTrace{header: h, tasks: tasks, report: Report{Tasks: len(tasks), Independent: true}}
-	r := &m.report
+	report := &m.report
 	for i, t := range tasks {
 		// Untimed tasks come first, so their count is the index of the first timed task.
 		if math.IsNaN(t.ReleaseMs) {
-			r.Untimed++
+			report.Untimed++
 		} else {
-			r.FirstMs, r.LastMs = tasks[min(i, r.Untimed)].ReleaseMs, t.ReleaseMs
+			report.FirstMs, report.LastMs = tasks[min(i, report.Untimed)].ReleaseMs, t.ReleaseMs
 		}
 
-		r.Rows += len(t.Nodes)
-		r.fingerprints.add(t)
-		r.countClasses(t)
-		r.Independent = r.Independent && len(t.Nodes) == 1 && t.Nodes[0].Kind == LLM
+		report.Rows += len(t.Nodes)
+		report.fingerprints.add(t)
+		report.countClasses(t)
+		report.Independent = report.Independent && len(t.Nodes) == 1 && t.Nodes[0].Kind == LLM
 
 		for j := range t.Nodes {
 			if n := &t.Nodes[j]; n.Kind == LLM {
-				r.Calls++
-				r.countDetails(n)
-				r.InputTokens += int64(n.InputTokens)
-				r.OutputTokens += int64(n.OutputTokens)
+				report.Calls++
+				report.countDetails(n)
+				report.InputTokens += int64(n.InputTokens)
+				report.OutputTokens += int64(n.OutputTokens)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ var (
 
 // parseInput parses a call's "input" field.
 func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
-	s, c := &r.scanner, &row.input
+	s, content := &r.scanner, &row.input
 	fields := jsonrow.Members{Names: inputFields}
 	for s.Open(); s.Member(&fields); {
 		switch fields.Name {
@@ -30,7 +30,7 @@ func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
 		case "keep":
 			row.node.Keep = s.Count(wantCount)
 		default:
-			r.parseContent(fields.Name, c, slab)
+			r.parseContent(fields.Name, content, slab)
 		}
 	}
 
@@ -43,7 +43,7 @@ func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
 		s.Missing("extends", "the node whose tokens are kept")
 	}
 
-	r.resolveLength(c, &fields, fields.Has("extends"))
+	r.resolveLength(content, &fields, fields.Has("extends"))
 	r.checkBlockCount(row)
 }
 

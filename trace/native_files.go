@@ -84,9 +84,9 @@ func (f *nativeFiles) idPrefix(in *Input) string {
 // conflicts with nothing, and models may differ.
 func firstConflict(h, other *Header) (field, actual, want string) {
 	for _, c := range []struct {
-		field       string
-		found, want any
-		unknown     bool
+		field        string
+		actual, want any
+		unknown      bool
 	}{
 		{"block_size", h.BlockSize, other.BlockSize, false},
 		{"text_only", h.TextOnly, other.TextOnly, false},
@@ -95,8 +95,8 @@ func firstConflict(h, other *Header) (field, actual, want string) {
 		{"tokenizer", h.Tokenizer, other.Tokenizer, h.Tokenizer == "" || other.Tokenizer == ""},
 		{"template", h.Template, other.Template, h.Template == "" || other.Template == ""},
 	} {
-		if c.found != c.want && !c.unknown {
-			return c.field, fmt.Sprintf("%#v", c.found), fmt.Sprintf("%#v", c.want)
+		if c.actual != c.want && !c.unknown {
+			return c.field, fmt.Sprintf("%#v", c.actual), fmt.Sprintf("%#v", c.want)
 		}
 	}
 	return "", "", ""

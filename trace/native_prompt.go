@@ -45,16 +45,16 @@ func (r *nativeReader) fillTokens(row *nativeRow, t *Task, i int, slab *Slab) er
 }
 
 // checkKeep checks that from has at least as many tokens as row keeps.
-func checkKeep(row *nativeRow, from *Node) error {
+func checkKeep(row *nativeRow, parent *Node) error {
 	keep, numNew := int64(row.node.Keep), int64(row.input.length)
-	switch available := int64(from.InputTokens) + int64(from.OutputTokens); {
-	case from.Kind != LLM:
-		return row.place.Fault("input.extends", from.ID, "a node of kind llm")
+	switch available := int64(parent.InputTokens) + int64(parent.OutputTokens); {
+	case parent.Kind != LLM:
+		return row.place.Fault("input.extends", parent.ID, "a node of kind llm")
 	case keep > available:
 		return row.place.Fault(
 			"input.keep",
 			fmt.Sprint(keep),
-			fmt.Sprintf("at most %d, the input and output tokens of %s", available, from.ID),
+			fmt.Sprintf("at most %d, the input and output tokens of %s", available, parent.ID),
 		)
 	case keep+numNew > math.MaxInt32:
 		return row.place.Fault("input", fmt.Sprintf("%d + %d tokens", keep, numNew), "at most 2,147,483,647 tokens")

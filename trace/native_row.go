@@ -130,7 +130,7 @@ func (r *nativeReader) parseEdges(row *nativeRow, slab *Slab) {
 	s := &r.scanner
 	r.edgeBuf, r.sourceBuf = r.edgeBuf[:0], r.sourceBuf[:0]
 	for s.OpenArray("an array in []"); s.More(); {
-		var e Edge
+		var edge Edge
 		var source string
 		fields := jsonrow.Members{Names: edgeFields}
 		for s.Open(); s.Member(&fields); {
@@ -138,28 +138,28 @@ func (r *nativeReader) parseEdges(row *nativeRow, slab *Slab) {
 			case "id":
 				source = r.parseID(slab)
 			case "trigger":
-				e.Trigger = Trigger(r.parseEnum(triggerNames[:]))
+				edge.Trigger = Trigger(r.parseEnum(triggerNames[:]))
 			case "at_output":
-				e.AtOutput = int32(s.Int(1, math.MaxInt32, "an output position of 1 or more"))
+				edge.AtOutput = int32(s.Int(1, math.MaxInt32, "an output position of 1 or more"))
 			case "delay_ms":
-				e.DelayMs = s.Time(wantMs)
+				edge.DelayMs = s.Time(wantMs)
 			case "inferred":
-				e.Inferred = s.Bool(wantBool)
+				edge.Inferred = s.Bool(wantBool)
 			}
 		}
 
 		if !fields.Has("id") {
 			s.Missing("id", "the node to wait for")
 		}
-		if fields.Has("at_output") != (e.Trigger == Output) {
+		if fields.Has("at_output") != (edge.Trigger == Output) {
 			message := usererr.Needs("the trigger output", usererr.This)
 			if fields.Has("at_output") {
-				message = usererr.New("%s is %d, but applies only if the trigger is output", usererr.This, e.AtOutput)
+				message = usererr.New("%s is %d, but applies only if the trigger is output", usererr.This, edge.AtOutput)
 			}
-			s.Refuse("at_output", fmt.Sprint(e.AtOutput), "at_output if and only if the trigger is output", message)
+			s.Refuse("at_output", fmt.Sprint(edge.AtOutput), "at_output if and only if the trigger is output", message)
 		}
 
-		r.edgeBuf = append(r.edgeBuf, e)
+		r.edgeBuf = append(r.edgeBuf, edge)
 		r.sourceBuf = append(r.sourceBuf, source)
 	}
 

@@ -156,17 +156,17 @@ func newTaskCounter[R any](reader RowReader[R]) *taskCounter[R] {
 	return &taskCounter[R]{reader: reader, report: Report{Independent: true}}
 }
 
-// checkAndCount counts the task built from g. It returns false if building failed with err or an id is
+// checkAndCount counts the task built from group. It returns false if building failed with err or an id is
 // duplicated.
-func (c *taskCounter[R]) checkAndCount(t *Task, err error, g *rowGroup[R]) bool {
+func (c *taskCounter[R]) checkAndCount(t *Task, err error, group *rowGroup[R]) bool {
 	if err == nil {
-		err = checkLengths(t, g.places)
+		err = checkLengths(t, group.places)
 	}
 	if err == nil {
-		err = c.ids.addUnique(&g.label, g.places, t)
+		err = c.ids.addUnique(&group.label, group.places, t)
 	}
 	if err != nil {
-		c.taskFaults.add(asFault(err, g.places[0].Place))
+		c.taskFaults.add(asFault(err, group.places[0].Place))
 		return false
 	}
 
@@ -175,7 +175,7 @@ func (c *taskCounter[R]) checkAndCount(t *Task, err error, g *rowGroup[R]) bool 
 		if d := t.Nodes[i].Details; d != nil && d.DPRank != nil && *d.DPRank > c.report.MaxDPRank {
 			c.report.MaxDPRank, c.report.MaxDPRankAt =
 				*d.DPRank,
-				placeOf(&t.Nodes[i], g.places).String()
+				placeOf(&t.Nodes[i], group.places).String()
 		}
 	}
 	return true
@@ -220,34 +220,34 @@ func (r *Report) noteExtraChoices(t *Task) {
 
 // countTask adds a task to the report.
 func (c *taskCounter[R]) countTask(t *Task) {
-	r := &c.report
-	r.Tasks++
-	r.fingerprints.add(t)
-	r.countClasses(t)
-	r.noteExtraChoices(t)
+	report := &c.report
+	report.Tasks++
+	report.fingerprints.add(t)
+	report.countClasses(t)
+	report.noteExtraChoices(t)
 
 	if math.IsNaN(t.ReleaseMs) {
-		r.Untimed++
+		report.Untimed++
 	} else {
 		// The first timed task starts the range.
-		if r.Tasks-r.Untimed == 1 {
-			r.FirstMs, r.LastMs = t.ReleaseMs, t.ReleaseMs
+		if report.Tasks-report.Untimed == 1 {
+			report.FirstMs, report.LastMs = t.ReleaseMs, t.ReleaseMs
 		}
-		r.FirstMs = min(r.FirstMs, t.ReleaseMs)
-		r.LastMs = max(r.LastMs, t.ReleaseMs)
+		report.FirstMs = min(report.FirstMs, t.ReleaseMs)
+		report.LastMs = max(report.LastMs, t.ReleaseMs)
 	}
 
 	for i := range t.Nodes {
 		if n := &t.Nodes[i]; n.Kind == LLM {
-			r.Calls++
-			r.countDetails(n)
-			r.InputTokens += int64(n.InputTokens)
-			r.OutputTokens += int64(n.OutputTokens)
+			report.Calls++
+			report.countDetails(n)
+			report.InputTokens += int64(n.InputTokens)
+			report.OutputTokens += int64(n.OutputTokens)
 		}
 	}
 
 	if len(t.Nodes) != 1 || t.Nodes[0].Kind != LLM {
-		r.Independent = false
+		report.Independent = false
 	}
 }
 

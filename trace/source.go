@@ -40,56 +40,56 @@ type prefetcher struct {
 }
 
 // parse fills batches until the stream ends or the source is closed.
-func (a *prefetcher) parse(s taskStream) {
+func (p *prefetcher) parse(s taskStream) {
 	defer s.close()
 	for {
 		// Each task is parsed in place, into the next free slot of the batch.
-		b := &taskBatch{tasks: make([]Task, 0, maxBatchTasks)}
-		for startBytes := s.bytesRead(); len(b.tasks) < maxBatchTasks && s.bytesRead()-startBytes < maxBatchBytes; {
-			n := len(b.tasks)
-			b.tasks = b.tasks[:n+1]
-			b.err = s.next(&b.tasks[n])
-			if b.err != nil {
-				b.tasks = b.tasks[:n]
+		batch := &taskBatch{tasks: make([]Task, 0, maxBatchTasks)}
+		for startBytes := s.bytesRead(); len(batch.tasks) < maxBatchTasks && s.bytesRead()-startBytes < maxBatchBytes; {
+			n := len(batch.tasks)
+			batch.tasks = batch.tasks[:n+1]
+			batch.err = s.next(&batch.tasks[n])
+			if batch.err != nil {
+				batch.tasks = batch.tasks[:n]
 				break
 			}
 		}
 
 		select {
-		case a.batches <- b:
-		case <-a.stop:
+		case p.batches <- batch:
+		case <-p.stop:
 			return
 		}
-		if b.err != nil {
+		if batch.err != nil {
 			return
 		}
 	}
 }
 
-func (a *prefetcher) Next() (*Task, error) {
+func (p *prefetcher) Next() (*Task, error) {
 	for {
-		if a.batch == nil {
+		if p.batch == nil {
 			select {
-			case a.batch = <-a.batches:
-			case <-a.stop:
+			case p.batch = <-p.batches:
+			case <-p.stop:
 				return nil, io.ErrClosedPipe
 			}
 		}
 
-		if a.next < len(a.batch.tasks) {
-			a.next++
-			return &a.batch.tasks[a.next-1], nil
+		if p.next < len(p.batch.tasks) {
+			p.next++
+			return &p.batch.tasks[p.next-1], nil
 		}
-		if a.batch.err != nil {
-			return nil, a.batch.err
+		if p.batch.err != nil {
+			return nil, p.batch.err
 		}
-		a.batch, a.next = nil, 0
+		p.batch, p.next = nil, 0
 	}
 }
 
 // Close ends the pass and waits for the parser goroutine to exit.
-func (a *prefetcher) Close() error {
-	a.closeOnce.Do(func() { close(a.stop) })
-	a.parsing.Wait()
+func (p *prefetcher) Close() error {
+	p.closeOnce.Do(func() { close(p.stop) })
+	p.parsing.Wait()
 	return nil
 }

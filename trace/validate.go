@@ -75,7 +75,7 @@ func (p *validationPass[R]) validateFile(in *Input) error {
 	walker.checksum, in.firstMs = in.checksum, math.Inf(1)
 	lastRowMs, lastReleaseMs := math.Inf(-1), math.Inf(-1)
 	for {
-		g, err := walker.nextGroup()
+		group, err := walker.nextGroup()
 		if err == io.EOF {
 			in.setDigest(digestText(sum))
 			return nil
@@ -84,15 +84,15 @@ func (p *validationPass[R]) validateFile(in *Input) error {
 			return err
 		}
 
-		p.numRows += len(g.rows)
-		if ms := g.label.TimeMs; !math.IsNaN(ms) {
+		p.numRows += len(group.rows)
+		if ms := group.label.TimeMs; !math.IsNaN(ms) {
 			if ms < lastRowMs {
 				p.outOfOrder++
 			}
 			lastRowMs = ms
 		}
 
-		p.startTask(&g.label)
+		p.startTask(&group.label)
 		if releaseMs, ok := p.validateTask(walker); ok {
 			p.unsorted = p.unsorted || releaseMs < lastReleaseMs
 			lastReleaseMs, in.firstMs = releaseMs, min(in.firstMs, releaseMs)

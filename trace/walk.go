@@ -84,8 +84,8 @@ func (w *fileWalker[R]) nextGroup() (*rowGroup[R], error) {
 
 	// Read on until a row of another task appears, which is kept for the next group. A row without a task id is a group
 	// by itself.
-	g, numRows := &w.group, 1
-	for g.label = w.lastLabel; g.label.Task != ""; numRows++ {
+	group, numRows := &w.group, 1
+	for group.label = w.lastLabel; group.label.Task != ""; numRows++ {
 		err := w.parseNextRow()
 		if err == io.EOF {
 			break
@@ -93,14 +93,14 @@ func (w *fileWalker[R]) nextGroup() (*rowGroup[R], error) {
 		if err != nil {
 			return nil, err
 		}
-		if w.lastLabel.Task != g.label.Task {
+		if w.lastLabel.Task != group.label.Task {
 			w.hasLookahead = true
 			break
 		}
 	}
 
-	g.rows, g.places = w.rows[:numRows], w.places[:numRows]
-	return g, nil
+	group.rows, group.places = w.rows[:numRows], w.places[:numRows]
+	return group, nil
 }
 
 // releaseGroup releases the previous group. The memory of a read-ahead row stays valid until its own group

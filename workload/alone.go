@@ -67,9 +67,9 @@ func (r *makespanRecorder) recordStart(atMs float64) {
 
 // recordSkip records that a gap was cut out of a pause that began at sinceMs. Only the part of the gap that the run
 // under load would have waited for, which ends r.capMs into the pause, counts in the makespan.
-func (r *makespanRecorder) recordSkip(sinceMs float64, g idleGap) {
+func (r *makespanRecorder) recordSkip(sinceMs float64, gap idleGap) {
 	if r != nil {
-		r.skippedMs += min(g.toMs, sinceMs+r.capMs) - g.fromMs
+		r.skippedMs += min(gap.toMs, sinceMs+r.capMs) - gap.fromMs
 	}
 }
 

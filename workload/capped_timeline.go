@@ -32,41 +32,41 @@ type cappedTimeline struct {
 // newCappedTimeline runs each node as early as its edges allow. Recorded start times are ignored, because they include
 // the recorded durations of tools and waits, which the settings may have changed.
 func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
-	c := &cappedTimeline{uncapped: make(taskTimeline, len(t.Nodes))}
+	capped := &cappedTimeline{uncapped: make(taskTimeline, len(t.Nodes))}
 	var calls []metrics.Span
 	endMs := 0.0
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		s := metrics.Span{StartMs: n.NotBeforeMs, Ms: expectedMs(n)}
+		span := metrics.Span{StartMs: n.NotBeforeMs, Ms: expectedMs(n)}
 		for _, e := range n.After {
-			s.StartMs = max(s.StartMs, c.uncapped.firedMs(e))
+			span.StartMs = max(span.StartMs, capped.uncapped.firedMs(e))
 		}
 
 		if n.Kind == trace.LLM {
-			calls = append(calls, s)
-			c.outputTokens += int(n.OutputTokens)
+			calls = append(calls, span)
+			capped.outputTokens += int(n.OutputTokens)
 		}
-		c.uncapped[i] = s
-		endMs = max(endMs, s.StartMs+s.Ms)
+		capped.uncapped[i] = span
+		endMs = max(endMs, span.StartMs+span.Ms)
 	}
 
 	slices.SortStableFunc(calls, func(a, b metrics.Span) int {
 		return cmp.Compare(a.StartMs, b.StartMs)
 	})
-	c.durationMs = endMs
+	capped.durationMs = endMs
 
 	// Walk the pauses between the calls. idleSinceMs is when all earlier calls have ended, and an empty call at the
 	// task's end closes the last pause.
 	idleSinceMs := 0.0
-	for _, s := range append(calls, metrics.Span{StartMs: endMs}) {
-		c.maxPauseMs = max(c.maxPauseMs, min(s.StartMs-idleSinceMs, capMs))
-		if g := (idleGap{idleSinceMs, s.StartMs - capMs}); g.toMs > g.fromMs {
-			c.removedGaps = append(c.removedGaps, g)
-			c.durationMs -= g.toMs - g.fromMs
+	for _, call := range append(calls, metrics.Span{StartMs: endMs}) {
+		capped.maxPauseMs = max(capped.maxPauseMs, min(call.StartMs-idleSinceMs, capMs))
+		if gap := (idleGap{idleSinceMs, call.StartMs - capMs}); gap.toMs > gap.fromMs {
+			capped.removedGaps = append(capped.removedGaps, gap)
+			capped.durationMs -= gap.toMs - gap.fromMs
 		}
-		idleSinceMs = max(idleSinceMs, s.StartMs+s.Ms)
+		idleSinceMs = max(idleSinceMs, call.StartMs+call.Ms)
 	}
-	return c
+	return capped
 }
 
 // expectedMs returns the recorded duration of a node. Without one, it estimates the time for the output and for the
@@ -81,17 +81,17 @@ func expectedMs(n *trace.Node) float64 {
 
 // toUncappedMs converts a time since the task's start with the cap to the same moment in c.uncapped.
 func (c *cappedTimeline) toUncappedMs(ms float64) float64 {
-	for _, g := range c.removedGaps {
-		if ms >= g.fromMs {
-			ms += g.toMs - g.fromMs
+	for _, gap := range c.removedGaps {
+		if ms >= gap.fromMs {
+			ms += gap.toMs - gap.fromMs
 		}
 	}
 	return ms
 }
 
 // busyMs returns how much longer the calls that are in flight at atMs keep running.
-func (l taskTimeline) busyMs(t *trace.Task, atMs float64) (ms float64) {
-	for i, s := range l {
+func (tl taskTimeline) busyMs(t *trace.Task, atMs float64) (ms float64) {
+	for i, s := range tl {
 		if t.Nodes[i].Kind == trace.LLM && s.StartMs < atMs {
 			ms = max(ms, s.StartMs+s.Ms-atMs)
 		}

@@ -26,7 +26,7 @@ func Certain(t trace.Trace, s Settings, l Limits) (func(id string) bool, error) 
 // releasedCallIDs plays the trace against an imaginary server on which every call takes callMs, and returns the ids of
 // the calls that are released within the limit.
 func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map[string]bool, error) {
-	d, err := New(t, s, Limits{Requests: limit})
+	driver, err := New(t, s, Limits{Requests: limit})
 	if err != nil {
 		return nil, err
 	}
@@ -37,12 +37,12 @@ func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map
 	}
 	var inFlight []runningCall // sorted by end time
 	released := map[string]bool{}
-	for sent := 0; sent < *limit && d.Err() == nil; {
+	for sent := 0; sent < *limit && driver.Err() == nil; {
 		// Advance to the next end of a call or the next release, whichever comes first.
-		nowMs := d.Next()
+		nowMs := driver.Next()
 		if len(inFlight) > 0 && inFlight[0].endMs <= nowMs {
 			nowMs = inFlight[0].endMs
-			d.Done(
+			driver.Done(
 				inFlight[0].row,
 				Outcome{Status: metrics.Completed, OutputTokens: inFlight[0].tokens},
 				nowMs,
@@ -52,12 +52,12 @@ func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map
 			break
 		}
 
-		for _, c := range d.Release(nowMs, nil) {
+		for _, c := range driver.Release(nowMs, nil) {
 			n := &c.Task.Nodes[c.Node]
 			released[strings.Clone(n.ID)] = true
 			inFlight = append(inFlight, runningCall{c.Row, n.OutputTokens, nowMs + callMs})
 			sent++
 		}
 	}
-	return released, errors.Join(d.Err(), d.Close())
+	return released, errors.Join(driver.Err(), driver.Close())
 }

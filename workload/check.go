@@ -14,19 +14,19 @@ import (
 // Check verifies that a trace has the data that the settings need. [New] calls it too.
 func Check(t trace.Trace, s Settings) error {
 	s.ImplyMode()
-	switch r := t.Report(); {
+	switch report := t.Report(); {
 	case t.Header().TextOnly:
 		missing := usererr.New("the trace has text but no token counts, so it needs a model's tokenizer").
 			Advise("trace.tokenizer", "Add --tokenizer DIR, where DIR is the folder with the model's tokenizer.json.")
 		return invalid.Setting("trace.tokenizer", "not set", missing)
-	case r.Calls > math.MaxInt32:
+	case report.Calls > math.MaxInt32:
 		return usererr.New("the trace has %s calls, but a run takes at most 2,147,483,647",
-			human.Count(float64(r.Calls))).
+			human.Count(float64(report.Calls))).
 			Remedy("Cut out a part of it with reprise trace slice.")
-	case s.Mode == ModeTrace && r.Untimed > 0 && (r.Tasks > 1 || s.scaleFactor() != 1): // a single task starts at once
+	case s.Mode == ModeTrace && report.Untimed > 0 && (report.Tasks > 1 || s.scaleFactor() != 1): // a single task starts at once
 		return untimedError(t)
-	case s.Mode == ModeTrace && s.lastArrivalMs(r) > trace.MaxMs:
-		return arrivesTooLateError("arrival.speedup", s.Speedup, s.lastArrivalMs(r))
+	case s.Mode == ModeTrace && s.lastArrivalMs(report) > trace.MaxMs:
+		return arrivesTooLateError("arrival.speedup", s.Speedup, s.lastArrivalMs(report))
 	case s.Mode == ModeTrace && s.Turns == TurnsRecorded:
 		return checkRecordedStarts(t)
 	case s.Speedup < 1, strings.Contains(s.Tools+s.Think, ":"): // these may lengthen pauses; ":" is in scaled:X and fixed:MS
@@ -36,15 +36,15 @@ func Check(t trace.Trace, s Settings) error {
 }
 
 // arrivesTooLateError blames the setting that delays the last task to lastStartMs, beyond the longest run.
-func arrivesTooLateError(field string, value, lastMs float64) error {
+func arrivesTooLateError(field string, value, lastArrivalMs float64) error {
 	tooLate := usererr.New("%s is %v, so the last task would arrive at %v ms, beyond the limit of %g ms",
-		usererr.This, value, lastMs, float64(trace.MaxMs))
+		usererr.This, value, lastArrivalMs, float64(trace.MaxMs))
 	return invalid.Setting(field, value, tooLate.Remedy("Raise %s.", usererr.This))
 }
 
 // untimedError returns an error that names the first untimed task.
 func untimedError(t trace.Trace) error {
-	r := t.Report()
+	report := t.Report()
 	return trace.Each(t, func(task *trace.Task) error {
 		if !math.IsNaN(task.ReleaseMs) {
 			return nil
@@ -56,8 +56,8 @@ func untimedError(t trace.Trace) error {
 		}
 
 		untimed := usererr.New("the trace has no arrival time for %s of its %s (the first is %q, line %d)",
-			human.Count(float64(r.Untimed)),
-			human.Plural(r.Tasks, human.Task(r.Calls == r.Tasks)),
+			human.Count(float64(report.Untimed)),
+			human.Plural(report.Tasks, human.Task(report.Calls == report.Tasks)),
 			name,
 			task.Nodes[0].Line).
 			Advise("", "Set the load with %s or %s, or run a batch job with %s.",
@@ -66,7 +66,7 @@ func untimedError(t trace.Trace) error {
 				usererr.Key("arrival.process").To("burst")).
 			Remedy("If each row stands for many requests, leave out the file, and give %s, %s and %s.",
 				usererr.Key("trace.input"), usererr.Key("trace.output"), usererr.Key("arrival.rate"))
-		for _, note := range r.AllNotes() {
+		for _, note := range report.AllNotes() {
 			if note.Advice.Text == "" {
 				untimed = untimed.Remedy("Note: %s", note.Text)
 			} else {
@@ -78,11 +78,11 @@ func untimedError(t trace.Trace) error {
 }
 
 // lastArrivalMs returns the run time at which the last task arrives in mode trace.
-func (s *Settings) lastArrivalMs(r *trace.Report) float64 {
+func (s *Settings) lastArrivalMs(report *trace.Report) float64 {
 	if s.Origin == OriginFirst {
-		return (r.LastMs - r.FirstMs) / s.Speedup
+		return (report.LastMs - report.FirstMs) / s.Speedup
 	}
-	return r.LastMs / s.Speedup
+	return report.LastMs / s.Speedup
 }
 
 // checkPauses rejects a trace if a speedup below 1, a scale factor or a fixed duration makes any pause
@@ -175,12 +175,12 @@ func orderError(t *trace.Task, i, from int32) error {
 // dependencyPath lists node ids, each of which depends on the next.
 type dependencyPath []string
 
-func (w dependencyPath) String() string {
+func (p dependencyPath) String() string {
 	const maxShown = 8
 	text := ""
-	for i, id := range w {
-		if i == maxShown && len(w) > maxShown+1 {
-			return text + " waits for … waits for " + w[len(w)-1]
+	for i, id := range p {
+		if i == maxShown && len(p) > maxShown+1 {
+			return text + " waits for … waits for " + p[len(p)-1]
 		}
 		text += " waits for " + id
 	}

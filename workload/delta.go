@@ -16,18 +16,18 @@ func hasDeltaPrompts(h trace.Header) bool {
 
 // rebuildNextPrompt rebuilds the next turn's prompt from the actual input of call i and the tokens that the call
 // emitted. Both can be shorter than planned after a rejected call or a clipped output.
-func (p *taskRun) rebuildNextPrompt(i, emitted int32) {
+func (r *taskRun) rebuildNextPrompt(i, emitted int32) {
 	// The task is copied at its first short output. Until then, its prompts are right as they were read.
-	if p.originalTask == nil {
-		if emitted >= p.task.Nodes[i].OutputTokens {
+	if r.originalTask == nil {
+		if emitted >= r.task.Nodes[i].OutputTokens {
 			return
 		}
-		p.originalTask = p.task
-		p.task = p.task.Clone()
+		r.originalTask = r.task
+		r.task = r.task.Clone()
 	}
 
-	call := &p.task.Nodes[i]
-	later := p.task.Nodes[i+1:]
+	call := &r.task.Nodes[i]
+	later := r.task.Nodes[i+1:]
 	k := slices.IndexFunc(later, func(n trace.Node) bool { return n.Kind == trace.LLM })
 	if k < 0 {
 		return
@@ -36,12 +36,12 @@ func (p *taskRun) rebuildNextPrompt(i, emitted int32) {
 
 	// The next prompt starts with Keep tokens of the context of the call that it Extends: that call's prompt, and then
 	// some of its output. Only such a prompt is rebuilt, from the shorter context and its own added tokens.
-	keptOutput := next.Keep - p.originalTask.Nodes[i].InputTokens
+	keptOutput := next.Keep - r.originalTask.Nodes[i].InputTokens
 	if next.Extends != i || keptOutput < 0 {
 		return
 	}
 
 	added := tasks.Pieces(nil, next.Input, int(next.Keep))
 	next.Keep = call.InputTokens + min(keptOutput, emitted)
-	tasks.SetPrompt(p.task, next, added)
+	tasks.SetPrompt(r.task, next, added)
 }

@@ -42,7 +42,7 @@ func (h *callHeap) pop() queuedCall {
 
 // bringForward makes the queued calls of an idle task due earlier, by removing a gap from their times. Such calls were
 // usually pushed last and are due late, so they lie near the end of the heap, where the search begins.
-func (h callHeap) bringForward(run *taskRun, g idleGap) {
+func (h callHeap) bringForward(run *taskRun, gap idleGap) {
 	var indexes []int
 	for i := len(h) - 1; len(indexes) < max(1, run.numQueued); i-- { // a task in its last pause has one uncounted entry
 		if h[i].run == run {
@@ -53,7 +53,7 @@ func (h callHeap) bringForward(run *taskRun, g idleGap) {
 	// Move the lowest index first, because sifting moves only the elements before i.
 	for _, i := range slices.Backward(indexes) {
 		x := h[i]
-		x.atMs = g.shiftedMs(x.atMs)
+		x.atMs = gap.shiftedMs(x.atMs)
 		h.siftUp(i, x)
 	}
 }

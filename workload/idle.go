@@ -62,24 +62,24 @@ func (d *Driver) capTaskIdle(run *taskRun, sinceMs float64) {
 
 	// A task that was resumed inside a call is idle only after that call.
 	sinceMs = max(sinceMs, run.busyUntilMs)
-	g := idleGap{sinceMs + capMs(d.idleCaps.TaskS), run.nextDueMs()}
-	if g.toMs > g.fromMs && !run.isFinished() {
-		d.countShift(g, run)
-		d.makespanRecorder.recordSkip(sinceMs, g)
-		d.queue.bringForward(run, g)
-		run.removeGap(g)
+	gap := idleGap{sinceMs + capMs(d.idleCaps.TaskS), run.nextDueMs()}
+	if gap.toMs > gap.fromMs && !run.isFinished() {
+		d.countShift(gap, run)
+		d.makespanRecorder.recordSkip(sinceMs, gap)
+		d.queue.bringForward(run, gap)
+		run.removeGap(gap)
 	}
 }
 
 // nextDueMs returns when the first queued node of a task run is due, or else when the task ends.
-func (p *taskRun) nextDueMs() float64 {
-	if p.numQueued == 0 {
-		return p.endMs
+func (r *taskRun) nextDueMs() float64 {
+	if r.numQueued == 0 {
+		return r.endMs
 	}
 
 	ms := math.Inf(1)
-	for i := range p.nodes {
-		if n := &p.nodes[i]; n.isQueued {
+	for i := range r.nodes {
+		if n := &r.nodes[i]; n.isQueued {
 			ms = min(ms, n.readyMs)
 		}
 	}
@@ -93,47 +93,47 @@ func (d *Driver) capGlobalIdle() bool {
 		return false
 	}
 
-	g := idleGap{max(d.nowMs, d.lastCallEndMs+capMs(d.idleCaps.GlobalS)), d.firstDueMs()}
-	if g.toMs <= g.fromMs || d.nextStartMs(d.nowMs) <= g.fromMs { // a queued call or a new task comes within the cap
+	gap := idleGap{max(d.nowMs, d.lastCallEndMs+capMs(d.idleCaps.GlobalS)), d.firstDueMs()}
+	if gap.toMs <= gap.fromMs || d.nextStartMs(d.nowMs) <= gap.fromMs { // a queued call or a new task comes within the cap
 		return false
 	}
-	d.removeGapFromAll(g)
+	d.removeGapFromAll(gap)
 	return true
 }
 
 // removeGapFromAll removes a gap from all tasks.
-func (d *Driver) removeGapFromAll(g idleGap) {
-	d.countShift(g, nil)
+func (d *Driver) removeGapFromAll(gap idleGap) {
+	d.countShift(gap, nil)
 
 	queued := d.queue
 	movedRuns := map[*taskRun]bool{}
 	d.queue = d.queue[:0]
 	for _, q := range queued {
-		q.atMs = g.shiftedMs(q.atMs)
+		q.atMs = gap.shiftedMs(q.atMs)
 		movedRuns[q.run] = true
 		d.queue.push(q)
 	}
 
 	for run := range movedRuns {
-		run.removeGap(g)
+		run.removeGap(gap)
 	}
 }
 
 // removeGap moves the times of the task's nodes, tools and end. The caller moves its entries in the queue.
-func (p *taskRun) removeGap(g idleGap) {
-	p.endMs = g.shiftedMs(p.endMs)
-	for i := range p.nodes {
-		p.nodes[i].readyMs = g.shiftedMs(p.nodes[i].readyMs)
+func (r *taskRun) removeGap(gap idleGap) {
+	r.endMs = gap.shiftedMs(r.endMs)
+	for i := range r.nodes {
+		r.nodes[i].readyMs = gap.shiftedMs(r.nodes[i].readyMs)
 	}
 
-	if p.result == nil {
+	if r.result == nil {
 		return
 	}
-	for i, s := range p.result.Tools {
-		if endMs := s.StartMs + s.Ms; endMs > g.fromMs {
-			p.result.Tools[i] = metrics.Span{
-				StartMs: g.shiftedMs(s.StartMs),
-				Ms:      g.shiftedMs(endMs) - g.shiftedMs(s.StartMs),
+	for i, s := range r.result.Tools {
+		if endMs := s.StartMs + s.Ms; endMs > gap.fromMs {
+			r.result.Tools[i] = metrics.Span{
+				StartMs: gap.shiftedMs(s.StartMs),
+				Ms:      gap.shiftedMs(endMs) - gap.shiftedMs(s.StartMs),
 			}
 		}
 	}

@@ -22,8 +22,8 @@ type sentCall struct {
 }
 
 // isTool reports whether this is a tool that the loop runs.
-func (f *sentCall) isTool() bool {
-	return f.run != nil && f.run.task.Nodes[f.node].Kind != trace.LLM
+func (c *sentCall) isTool() bool {
+	return c.run != nil && c.run.task.Nodes[c.node].Kind != trace.LLM
 }
 
 // add opens the next row.

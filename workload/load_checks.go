@@ -44,14 +44,14 @@ func (m *loadMeter) taskNoun() string { return human.Task(m.tasksAreSingleCalls(
 // Describe sets the Load in the summary of a run that has ended. If that load is not the one that was asked for, it
 // adds findings that say why. The summary must already hold its task metrics.
 func (d *Driver) Describe(summary *metrics.Summary) {
-	m := &d.loadMeter
-	settings := &m.settings
+	meter := &d.loadMeter
+	settings := &meter.settings
 	load := d.Asked()
 	load.Tasks = d.counts.Tasks
-	load.SpanS = (m.lastStartMs - m.firstStartMs) / 1000
+	load.SpanS = (meter.lastStartMs - meter.firstStartMs) / 1000
 	load.Level = 1
 
-	m.describeWindow(load, &summary.Measured)
+	meter.describeWindow(load, &summary.Measured)
 	if c, ok := d.startPolicy.(*cappedArrivals); ok {
 		load.HeldTasks = &c.delayedTasks
 		if load.Rate != nil {
@@ -63,17 +63,17 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 	var shortfalls metrics.Findings // why the run fell short of its load
 	switch {
 	case settings.Users != nil:
-		shortfalls = m.checkPopulation(load, summary)
+		shortfalls = meter.checkPopulation(load, summary)
 	case load.WindowS != nil && *load.WindowS == 0:
-		shortfalls = m.reportEmptyWindow(load)
-	case m.closedLoopSlots() != nil:
-		shortfalls = m.checkClosedLoop(load, summary)
-		summary.Findings.Join(m.checkDrain(load, summary)...)
-		if m.isStaggered() && summary.Tasks != nil && variesLittle(&m.outputTokens) { // clients that started apart may fall into step
-			summary.Findings.Join(m.checkLockStep(summary)...)
+		shortfalls = meter.reportEmptyWindow(load)
+	case meter.closedLoopSlots() != nil:
+		shortfalls = meter.checkClosedLoop(load, summary)
+		summary.Findings.Join(meter.checkDrain(load, summary)...)
+		if meter.isStaggered() && summary.Tasks != nil && variesLittle(&meter.outputTokens) { // clients that started apart may fall into step
+			summary.Findings.Join(meter.checkLockStep(summary)...)
 		}
 	default:
-		shortfalls = m.checkOpenLoop(load, summary)
+		shortfalls = meter.checkOpenLoop(load, summary)
 	}
 
 	load.Reached = len(shortfalls) == 0
@@ -176,13 +176,13 @@ func (m *loadMeter) checkDrain(load *metrics.Load, summary *metrics.Summary) (fi
 // fillAdvice says how to keep the given number of slots busy.
 func (m *loadMeter) fillAdvice(slots int) string {
 	d := m.driver
-	r := d.trace.Report()
+	report := d.trace.Report()
 	switch {
 	case d.stopReason == Limit:
 		return "raise --limit, which ended the run"
 	case d.profile != nil || d.stopReason != "":
 		return "let the run last longer"
-	case r.Independent && r.LastMs > r.FirstMs: // a log may not show what one user does
+	case report.Independent && report.LastMs > report.FirstMs: // a log may not show what one user does
 		return "the trace ran out, and --duration repeats it"
 	}
 	return fmt.Sprintf("the trace ran out; --users %d repeats it in a steady state, and --duration for a fixed time",
@@ -191,16 +191,16 @@ func (m *loadMeter) fillAdvice(slots int) string {
 
 // checkProfile finds the signs that a run of fixed duration has not settled.
 func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings metrics.Findings) {
-	d := m.driver
+	driver := m.driver
 	const minBurstCalls = 5
 	burstCalls := m.burstCalls                                       // calls whose long pauses the idle cap ended at the same instant
 	isBurst := burstCalls >= minBurstCalls && 20*burstCalls >= slots // at least 5 % of the slots
-	if isBurst && summary.Measured.Contains(m.wakeMs()) {
+	if isBurst && summary.Measured.Contains(m.burstMs()) {
 		findings.Add("not_steady",
 			"%d requests of the %d clients arrived in one burst, %s after the start, because the limit on think times ended their pauses together: %s.",
 			burstCalls,
 			slots,
-			human.Duration(capMs(d.idleCaps.TaskS)),
+			human.Duration(capMs(driver.idleCaps.TaskS)),
 			advice.On("arrival.users", "--users %d has no such burst", slots))
 	}
 
@@ -209,9 +209,9 @@ func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings 
 		return findings
 	}
 
-	durationMs := d.profile.CutOffMs - d.profile.StartMs
+	durationMs := driver.profile.CutOffMs - driver.profile.StartMs
 	remedy := func(taskMs float64) string {
-		if d.trace.Report().Independent {
+		if driver.trace.Report().Independent {
 			return "run for at least " + human.Duration(4*taskMs)
 		}
 		return fmt.Sprintf("run for at least %s, or use --users %d", human.Duration(4*taskMs), slots)
@@ -229,8 +229,8 @@ func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings 
 	// completed tasks, so the failed ones are added in proportion.
 	ended := float64(taskSummary.Measured) * float64(taskSummary.Completed+taskSummary.Failed) /
 		float64(taskSummary.Completed)
-	taskMs := float64(slots) * (min(taskSummary.EndMs, d.profile.CutOffMs) - taskSummary.StartMs) / ended
-	switch startsTogether := d.resumePoints == nil; { // no task was resumed in its middle
+	taskMs := float64(slots) * (min(taskSummary.EndMs, driver.profile.CutOffMs) - taskSummary.StartMs) / ended
+	switch startsTogether := driver.resumePoints == nil; { // no task was resumed in its middle
 	case taskMs > 1.5*taskSummary.Makespan.Mean:
 		findings.Add("not_steady",
 			"The mean time of %s counts only the short %ss, since each of the %d clients finishes only one every %s: %s.",
@@ -316,12 +316,12 @@ func (m *loadMeter) sustainAdvice(spanMs, buildUpMs float64) string {
 		remedy = "raise --duration, which ended the arrivals, to at least " + human.Duration(needMs)
 	case settings.Rate != nil && spanMs > 0 && !settings.Capped():
 		const enoughRequests = 500 // to meet the bursts that chance makes
-		r := m.driver.trace.Report()
+		report := m.driver.trace.Report()
 
 		// Multiplying the scale and dividing the rate by one factor keeps the total rate, and makes the arrivals last
 		// longer by that factor. Find the smallest power of two that suffices.
 		factor := 2.0
-		for factor*spanMs < needMs || (r.Independent && factor*float64(r.Tasks) < enoughRequests) {
+		for factor*spanMs < needMs || (report.Independent && factor*float64(report.Tasks) < enoughRequests) {
 			factor *= 2
 		}
 		remedy = fmt.Sprintf("--rate %.6g --scale %.6g keeps that rate up for longer",

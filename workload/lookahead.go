@@ -17,36 +17,36 @@ type peekSource struct {
 }
 
 // Next implements [trace.Source].
-func (e *peekSource) Next() (*trace.Task, error) {
-	if len(e.bufferedTasks) == 0 && e.endErr == nil {
-		return e.Source.Next()
+func (s *peekSource) Next() (*trace.Task, error) {
+	if len(s.bufferedTasks) == 0 && s.endErr == nil {
+		return s.Source.Next()
 	}
-	t := e.peek(0)
+	t := s.peek(0)
 	if t == nil {
-		return nil, e.endErr
+		return nil, s.endErr
 	}
 
-	e.bufferedTasks[0] = nil
-	e.bufferedTasks = e.bufferedTasks[1:]
-	e.numAnnounced = max(0, e.numAnnounced-1)
+	s.bufferedTasks[0] = nil
+	s.bufferedTasks = s.bufferedTasks[1:]
+	s.numAnnounced = max(0, s.numAnnounced-1)
 	return t, nil
 }
 
 // peek returns the task i positions ahead, or nil.
-func (e *peekSource) peek(i int) *trace.Task {
-	for len(e.bufferedTasks) <= i && e.endErr == nil {
-		t, err := e.Source.Next()
+func (s *peekSource) peek(i int) *trace.Task {
+	for len(s.bufferedTasks) <= i && s.endErr == nil {
+		t, err := s.Source.Next()
 		if err != nil {
-			e.endErr = err
+			s.endErr = err
 			return nil
 		}
-		e.bufferedTasks = append(e.bufferedTasks, t)
+		s.bufferedTasks = append(s.bufferedTasks, t)
 	}
 
-	if i >= len(e.bufferedTasks) {
+	if i >= len(s.bufferedTasks) {
 		return nil
 	}
-	return e.bufferedTasks[i]
+	return s.bufferedTasks[i]
 }
 
 // LookAhead announces ([Announce]) the first calls of all tasks that are certain to start by untilMs, and keeps these
@@ -84,11 +84,11 @@ func (d *Driver) announceStart(t *trace.Task, startMs float64) {
 
 // sortTasks reads all tasks ahead and puts them in AISimulate's order: by position in the source corpus, and then by
 // id.
-func (e *peekSource) sortTasks() {
+func (s *peekSource) sortTasks() {
 	// Each peek buffers one more task.
-	for e.peek(len(e.bufferedTasks)) != nil {
+	for s.peek(len(s.bufferedTasks)) != nil {
 	}
-	slices.SortStableFunc(e.bufferedTasks, byOrdinal)
+	slices.SortStableFunc(s.bufferedTasks, byOrdinal)
 }
 
 func byOrdinal(a, b *trace.Task) int {

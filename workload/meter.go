@@ -84,16 +84,16 @@ func (m *loadMeter) recordTime(atMs float64) {
 	m.occupancy.advance(atMs, s.numUsed-m.emptiedSlots, calls)
 }
 
-// recordSend counts a call that is due at dueMs if it belongs to the burst at [loadMeter.wakeMs].
+// recordSend counts a call that is due at dueMs if it belongs to the burst at [loadMeter.burstMs].
 func (m *loadMeter) recordSend(dueMs float64) {
-	if m.driver.profileStarted() && math.Abs(dueMs-m.wakeMs()) < 1e-3 {
+	if m.driver.profileStarted() && math.Abs(dueMs-m.burstMs()) < 1e-3 {
 		m.burstCalls++
 	}
 }
 
-// wakeMs returns the end of the first idle cap of a profile. All tasks that began the profile in a longer pause send
+// burstMs returns the end of the first idle cap of a profile. All tasks that began the profile in a longer pause send
 // their next call at that instant.
-func (m *loadMeter) wakeMs() float64 {
+func (m *loadMeter) burstMs() float64 {
 	return m.driver.profile.StartMs + capMs(m.driver.idleCaps.TaskS)
 }
 

@@ -43,40 +43,40 @@ func (f taskFlow) differs(factor, deviations float64) bool {
 }
 
 // correctForMix derives a population's rate of tasks from its calls if the mix of tasks was still moving, and
-// overwrites the rates in t and the task time in load. No law corrects the latencies, so it returns a finding if the
+// overwrites the rates in summary and the task time in load. No law corrects the latencies, so it returns a finding if the
 // mix moved fast.
-func (c *cappedTimelines) correctForMix(load *metrics.Load, t *metrics.TaskSummary) (findings metrics.Findings) {
+func (c *cappedTimelines) correctForMix(load *metrics.Load, summary *metrics.TaskSummary) (findings metrics.Findings) {
 	const (
-		slowPace           = 1.5 // task time ÷ the recorded one
-		moving, movingFast = 1.1, 1.5
-		likely, certain    = 1, 3 // standard deviations
+		slowPace                      = 1.5 // task time ÷ the recorded one
+		driftFactor, fastDriftFactor  = 1.1, 1.5
+		likelyStdDevs, certainStdDevs = 1, 3 // standard deviations
 	)
-	if t.Measured == 0 || t.Calls == 0 || t.Failed > 0 { // a task that fails may not make all its calls
+	if summary.Measured == 0 || summary.Calls == 0 || summary.Failed > 0 { // a task that fails may not make all its calls
 		return nil
 	}
 
-	flow := c.flowOf(t)
+	flow := c.flowOf(summary)
 	// userMs ÷ a count of tasks is the mean task time (Little's law). The larger count gives the shorter time, so
 	// isSlowed holds only if both counts show a slowdown.
-	userMs := float64(*load.Users) * (t.EndMs - t.StartMs)
+	userMs := float64(*load.Users) * (summary.EndMs - summary.StartMs)
 	isSlowed := userMs/max(flow.endedTasks, flow.tasksFromCalls) > slowPace*c.totalMs/float64(len(c.byTask))
-	if !isSlowed || !flow.differs(moving, likely) {
+	if !isSlowed || !flow.differs(driftFactor, likelyStdDevs) {
 		return nil
 	}
 
-	for _, rate := range []*float64{&t.PerHour, &t.PerUser, &t.PerGPU} {
+	for _, rate := range []*float64{&summary.PerHour, &summary.PerUser, &summary.PerGPU} {
 		*rate *= flow.tasksFromCalls / flow.endedTasks
 	}
 	load.TaskS = new(roundedSeconds(userMs / flow.tasksFromCalls))
 
-	if flow.differs(movingFast, certain) {
+	if flow.differs(fastDriftFactor, certainStdDevs) {
 		const hourS = 3600
 		// Advise a warm-up, in whole hours, that outlasts both this run and the longest task at the measured pace.
-		longestS := float64(c.maxTaskCalls) * userMs / float64(t.Calls) / 1000
-		warmUpS := float64(hourS * math.Ceil(max(longestS, t.EndMs/1000)/hourS))
+		longestS := float64(c.maxTaskCalls) * userMs / float64(summary.Calls) / 1000
+		warmUpS := float64(hourS * math.Ceil(max(longestS, summary.EndMs/1000)/hourS))
 		findings.Add("not_steady",
 			"The mix of tasks was still changing, as %s ended while the fleet served enough calls for %.0f, so latencies and throughput will change too: %s.",
-			human.Plural(t.Measured, "task"), flow.tasksFromCalls,
+			human.Plural(summary.Measured, "task"), flow.tasksFromCalls,
 			advice.On("metrics.window_s",
 				"run for longer than the longest task, with metrics.warm_up.seconds=%.0f and metrics.window_s=%.0f",
 				warmUpS, 2*warmUpS))

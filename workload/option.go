@@ -54,6 +54,6 @@ func RampSlots(overMs float64) Option {
 // Announce calls tell for each call, or tool of [RunTools], as soon as its dependencies
 // are met, so that the loop can prepare the request. dueMs is the expected release. A call
 // may be announced twice, or never be released.
-func Announce(tell func(t *trace.Task, node int32, dueMs float64)) Option {
-	return func(d *Driver) { d.announce = tell }
+func Announce(announce func(t *trace.Task, node int32, dueMs float64)) Option {
+	return func(d *Driver) { d.announce = announce }
 }

@@ -28,7 +28,7 @@ type durationRule struct {
 }
 
 // parseDurationRule parses a setting; "" means recorded.
-func parseDurationRule(text string) (p durationRule, ok bool) {
+func parseDurationRule(text string) (rule durationRule, ok bool) {
 	kind, number, hasNumber := strings.Cut(text, ":")
 	switch kind {
 	case "":
@@ -39,7 +39,7 @@ func parseDurationRule(text string) (p durationRule, ok bool) {
 		x, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 		return durationRule{kind: kind, factorOrMs: x}, err == nil && x >= 0 && isFinite(x)
 	}
-	return p, false
+	return rule, false
 }
 
 // collectDurations reads the recorded durations of a kind of node.

@@ -9,7 +9,7 @@ import (
 
 // ReportTasks reports every task, call and tool that the driver releases to tasks. The event loop must add each call's
 // row of results to tasks itself.
-func ReportTasks(tasks *metrics.Tasks) Option { return func(d *Driver) { d.taskResults = tasks } }
+func ReportTasks(results *metrics.Tasks) Option { return func(d *Driver) { d.taskResults = results } }
 
 // reportSingleCall reports a task of one call.
 func (d *Driver) reportSingleCall(t *trace.Task, startMs float64) {
@@ -75,8 +75,8 @@ func (d *Driver) reportEnd(run *taskRun) {
 }
 
 // reportTool reports when a node ran, if it is a tool.
-func (p *taskRun) reportTool(node int, startMs, ms float64) {
-	if p.result != nil && p.task.Nodes[node].Kind == trace.Tool {
-		p.result.Tools = append(p.result.Tools, metrics.Span{StartMs: startMs, Ms: ms})
+func (r *taskRun) reportTool(node int, startMs, ms float64) {
+	if r.result != nil && r.task.Nodes[node].Kind == trace.Tool {
+		r.result.Tools = append(r.result.Tools, metrics.Span{StartMs: startMs, Ms: ms})
 	}
 }

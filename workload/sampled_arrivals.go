@@ -84,20 +84,20 @@ func Drawn(t trace.Trace, s *arrival.ProcessSettings, seed int64) (trace.Trace, 
 		return nil, err
 	}
 
-	d := &sampledTrace{Trace: t, report: *t.Report(), process: process, seed: uint64(seed)}
-	d.report.Untimed = 0
-	d.report.FirstMs = 0
-	d.report.LastMs = 0
+	sampled := &sampledTrace{Trace: t, report: *t.Report(), process: process, seed: uint64(seed)}
+	sampled.report.Untimed = 0
+	sampled.report.FirstMs = 0
+	sampled.report.LastMs = 0
 
 	// The report needs the last arrival, so sample all arrivals once.
-	times := d.arrivalTimes()
-	for range d.report.Tasks {
-		d.report.LastMs = times.Next()
+	times := sampled.arrivalTimes()
+	for range sampled.report.Tasks {
+		sampled.report.LastMs = times.Next()
 	}
-	if d.report.LastMs > trace.MaxMs {
-		return nil, arrivesTooLateError("arrival.rate", process.Rate(), d.report.LastMs)
+	if sampled.report.LastMs > trace.MaxMs {
+		return nil, arrivesTooLateError("arrival.rate", process.Rate(), sampled.report.LastMs)
 	}
-	return d, nil
+	return sampled, nil
 }
 
 // sampledTrace is a trace whose tasks arrive at sampled times. Every pass over it gets the same times.

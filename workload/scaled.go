@@ -48,8 +48,8 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 		return nil, err
 	}
 
-	if d, ok := t.(*sampledTrace); ok && !math.IsInf(d.process.Rate(), 1) { // a burst has no rate to multiply
-		return d.withScale(s.scaleFactor(), l)
+	if sampled, ok := t.(*sampledTrace); ok && !math.IsInf(sampled.process.Rate(), 1) { // a burst has no rate to multiply
+		return sampled.withScale(s.scaleFactor(), l)
 	}
 
 	pool, err := loadForCopies(t, s.scaleFactor(), l)
@@ -140,18 +140,18 @@ func (s *sampledTrace) withScale(factor float64, l Limits) (trace.Trace, error) 
 // rate. Copy number 0 is the original. A copy gets the same gap at any scale, and the originals keep the gaps of the
 // unscaled run, so that a slightly larger scale has the same bursts.
 func (s *sampledTrace) gapFunc() func(task, number int) float64 {
-	originalMs := make([]float64, s.report.Tasks)
+	originalGapsMs := make([]float64, s.report.Tasks)
 	times := s.arrivalTimes()
 	previousMs := 0.0
-	for i := range originalMs {
+	for i := range originalGapsMs {
 		ms := times.Next()
-		originalMs[i] = ms - previousMs
+		originalGapsMs[i] = ms - previousMs
 		previousMs = ms
 	}
 
 	return func(task, number int) float64 {
 		if number == 0 && task > 0 {
-			return originalMs[task]
+			return originalGapsMs[task]
 		}
 		seed := token.Chain(token.Chain(token.Key(s.seed), uint64(number)), uint64(task))
 		return s.process.Next(1, 0, arrival.NewRand(uint64(seed), "scale.gap"))
@@ -159,11 +159,11 @@ func (s *sampledTrace) gapFunc() func(task, number int) float64 {
 }
 
 // checkScale rejects a factor whose copies may not fit in memory.
-func checkScale(pool *transform.Pool, r *trace.Report, factor float64, l Limits) error {
-	maxFactor := max(1, maxCopyBytes/(pool.CopyBytes()+float64(waitingCallBytes*float64(r.Tasks))))
+func checkScale(pool *transform.Pool, report *trace.Report, factor float64, l Limits) error {
+	maxFactor := max(1, maxCopyBytes/(pool.CopyBytes()+float64(waitingCallBytes*float64(report.Tasks))))
 	startedCopies := factor // copies of the trace that can start; each task uses up at least one request of the limit
 	if l.Requests != nil {
-		startedCopies = min(startedCopies, float64(*l.Requests)/float64(max(1, r.Tasks)))
+		startedCopies = min(startedCopies, float64(*l.Requests)/float64(max(1, report.Tasks)))
 	}
 	if startedCopies <= maxFactor {
 		return nil

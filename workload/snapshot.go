@@ -68,10 +68,10 @@ func (d *Driver) startPriming(slot int, priming *trace.Task) {
 }
 
 // snapshotMs maps u in [0, 1) to a time 25 to 75 % of the way from a task's first call start to its last.
-func (l taskTimeline) snapshotMs(t *trace.Task, u float64) float64 {
+func (tl taskTimeline) snapshotMs(t *trace.Task, u float64) float64 {
 	first := math.Inf(1)
 	last := math.Inf(-1)
-	for i, s := range l {
+	for i, s := range tl {
 		if t.Nodes[i].Kind == trace.LLM {
 			first = min(first, s.StartMs)
 			last = max(last, s.StartMs)
@@ -83,7 +83,7 @@ func (l taskTimeline) snapshotMs(t *trace.Task, u float64) float64 {
 // remainingTask returns the rest of a task from cutMs on. Nodes keep their indexes, so that edges stay valid. A node
 // that had started before the cut lasts for its remaining time, and is not sent: a call becomes a wait. An edge from
 // such a node is replaced by an earliest start (NotBeforeMs) of the dependent node.
-func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
+func (tl taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 	rest := new(*t)
 	rest.Nodes = slices.Clone(t.Nodes)
 	for i := range rest.Nodes {
@@ -91,8 +91,8 @@ func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 		n.After = nil
 		n.NotBeforeMs = max(0, n.NotBeforeMs-cutMs)
 
-		if l[i].StartMs < cutMs {
-			n.DurationMs = max(0, l[i].StartMs+l[i].Ms-cutMs)
+		if tl[i].StartMs < cutMs {
+			n.DurationMs = max(0, tl[i].StartMs+tl[i].Ms-cutMs)
 			if n.Kind == trace.LLM {
 				n.Kind = trace.Think
 			}
@@ -100,8 +100,8 @@ func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 		}
 
 		for _, e := range t.Nodes[i].After {
-			if l[e.From].StartMs < cutMs {
-				n.NotBeforeMs = max(n.NotBeforeMs, l.firedMs(e)-cutMs)
+			if tl[e.From].StartMs < cutMs {
+				n.NotBeforeMs = max(n.NotBeforeMs, tl.firedMs(e)-cutMs)
 			} else {
 				n.After = append(n.After, e)
 			}
@@ -112,16 +112,16 @@ func (l taskTimeline) remainingTask(t *trace.Task, cutMs float64) *trace.Task {
 
 // openSessions finds the sessions that have calls both before and after the cut. It returns the last call before the
 // cut of each, in the order of the sessions' names.
-func (l taskTimeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
+func (tl taskTimeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
 	lastBeforeCut := map[string]int{}
 	continues := map[string]bool{}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		switch prev, hasPrev := lastBeforeCut[n.Session]; {
 		case n.Kind != trace.LLM:
-		case l[i].StartMs >= cutMs:
+		case tl[i].StartMs >= cutMs:
 			continues[n.Session] = true
-		case !hasPrev || l[i].StartMs >= l[prev].StartMs:
+		case !hasPrev || tl[i].StartMs >= tl[prev].StartMs:
 			lastBeforeCut[n.Session] = i
 		}
 	}
@@ -136,10 +136,10 @@ func (l taskTimeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
 
 // primingNodes lists the nodes whose prompts prime the cache for a snapshot: those of the open sessions, and
 // then warmUpCalls repetitions. Without such a session, the first call after the cut is repeated.
-func (l taskTimeline) primingNodes(t *trace.Task, cutMs float64) []int {
-	nodes := l.openSessions(t, cutMs)
+func (tl taskTimeline) primingNodes(t *trace.Task, cutMs float64) []int {
+	nodes := tl.openSessions(t, cutMs)
 	if nodes == nil {
-		return slices.Repeat([]int{l.firstCall(t, cutMs)}, warmUpCalls)
+		return slices.Repeat([]int{tl.firstCall(t, cutMs)}, warmUpCalls)
 	}
 	for i := range warmUpCalls {
 		nodes = append(nodes, nodes[i]) // nodes grows, so this cycles through the sessions
@@ -148,11 +148,11 @@ func (l taskTimeline) primingNodes(t *trace.Task, cutMs float64) []int {
 }
 
 // firstCall returns the first call from the cut on.
-func (l taskTimeline) firstCall(t *trace.Task, cutMs float64) int {
+func (tl taskTimeline) firstCall(t *trace.Task, cutMs float64) int {
 	first := none
-	for i, s := range l {
+	for i, s := range tl {
 		isLaterCall := t.Nodes[i].Kind == trace.LLM && s.StartMs >= cutMs
-		if isLaterCall && (first == none || s.StartMs < l[first].StartMs) {
+		if isLaterCall && (first == none || s.StartMs < tl[first].StartMs) {
 			first = i
 		}
 	}

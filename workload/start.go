@@ -94,29 +94,29 @@ func (d *Driver) startTaskRun(t *trace.Task, position int64, startMs float64) {
 }
 
 // releaseQueued releases a queued call.
-func (d *Driver) releaseQueued(q queuedCall, buf []Call) []Call {
+func (d *Driver) releaseQueued(queued queuedCall, buf []Call) []Call {
 	d.numWaiting--
-	if q.node == none { // not a call, but the end of a task's last pause, which capTaskIdle has queued
-		q.run.unreleasedNodes--
-		d.finishIfDone(q.run, q.atMs)
+	if queued.node == none { // not a call, but the end of a task's last pause, which capTaskIdle has queued
+		queued.run.unreleasedNodes--
+		d.finishIfDone(queued.run, queued.atMs)
 		return buf
 	}
 
-	waiter := q.run    // the task run that is told of the call's end
-	if d.independent { // no release depends on an outcome, so Done need not find the task
+	waiter := queued.run // the task run that is told of the call's end
+	if d.independent {   // no release depends on an outcome, so Done need not find the task
 		waiter = nil
 	}
 
-	c := d.registerCall(q.run.task, sentCall{
+	call := d.registerCall(queued.run.task, sentCall{
 		run:         waiter,
-		node:        q.node,
-		sentMs:      q.atMs,
-		taskStartMs: q.run.startMs,
+		node:        queued.node,
+		sentMs:      queued.atMs,
+		taskStartMs: queued.run.startMs,
 	})
-	q.run.recordSend(q.node, c.DueMs)
-	c.Last = q.run.unreleasedCalls == 0
-	d.reportSend(q)
-	return append(buf, c)
+	queued.run.recordSend(queued.node, call.DueMs)
+	call.Last = queued.run.unreleasedCalls == 0
+	d.reportSend(queued)
+	return append(buf, call)
 }
 
 // registerCall allocates the row of a call sent now.

@@ -107,9 +107,9 @@ func (s Settings) timelinesOf(t trace.Trace, seed uint64) (*cappedTimelines, err
 // checkRepeatable rejects a log of unrelated calls (Independent), which does not show what one user does. Reprise's own
 // recordings pass, because a single call in them is all that its user did.
 func checkRepeatable(t trace.Trace, users int) error {
-	r := t.Report()
-	timedLog := r.LastMs > r.FirstMs && t.Header().Source.Format != "record"
-	if !r.Independent || !timedLog {
+	report := t.Report()
+	timedLog := report.LastMs > report.FirstMs && t.Header().Source.Format != "record"
+	if !report.Independent || !timedLog {
 		return nil
 	}
 
@@ -121,25 +121,25 @@ func checkRepeatable(t trace.Trace, users int) error {
 }
 
 // fillSchedule fills in the warm-up, the window and the duration of s.Profile.
-func (s *Settings) fillSchedule(timelines *cappedTimelines, w *metrics.Window) error {
+func (s *Settings) fillSchedule(timelines *cappedTimelines, window *metrics.Window) error {
 	durationS := s.Profile.DurationS
-	if w.WarmUp == nil {
-		w.WarmUp = &metrics.WarmUp{Seconds: new(s.defaultWarmUpS(timelines, w.Seconds))}
+	if window.WarmUp == nil {
+		window.WarmUp = &metrics.WarmUp{Seconds: new(s.defaultWarmUpS(timelines, window.Seconds))}
 	}
 
-	warmUpS := w.WarmUp.Seconds
+	warmUpS := window.WarmUp.Seconds
 	switch {
 	case warmUpS == nil && durationS == nil:
 		duration := usererr.Key("arrival.profile.duration_s")
 		endless := usererr.New("%s counts the warm-up in tasks, so a run with %s needs %s to know when it ends",
 			usererr.This, usererr.Key("arrival.users"), duration).
 			Remedy("Add it, such as %s, or give the warm-up as a time.", duration.To(1800))
-		return invalid.Setting("metrics.warm_up.tasks", *w.WarmUp.Tasks, endless)
+		return invalid.Setting("metrics.warm_up.tasks", *window.WarmUp.Tasks, endless)
 	case warmUpS == nil: // a warm-up in tasks, within a set duration, leaves nothing to derive
 	case durationS == nil:
 		callsS := math.Ceil(windowCalls * timelines.callIntervalMs() / 1000 / float64(s.numSlots()))
-		w.Seconds = cmp.Or(w.Seconds, new(min(max(minWindowS, callsS), maxWindowS)))
-		s.Profile.DurationS = new(*warmUpS + *w.Seconds)
+		window.Seconds = cmp.Or(window.Seconds, new(min(max(minWindowS, callsS), maxWindowS)))
+		s.Profile.DurationS = new(*warmUpS + *window.Seconds)
 	case *warmUpS >= *durationS:
 		tooShort := usererr.Invalid(
 			usererr.This,
@@ -149,7 +149,7 @@ func (s *Settings) fillSchedule(timelines *cappedTimelines, w *metrics.Window) e
 			Remedy("Raise it, or shorten %s.", usererr.Key("metrics.warm_up.seconds"))
 		return invalid.Setting("arrival.profile.duration_s", *durationS, tooShort)
 	default:
-		w.Seconds = cmp.Or(w.Seconds, new(*durationS-*warmUpS))
+		window.Seconds = cmp.Or(window.Seconds, new(*durationS-*warmUpS))
 	}
 	return nil
 }
@@ -190,9 +190,9 @@ func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float6
 // checkPopulation completes the load of a population, and returns the findings that say why the run was not steady, if
 // any.
 func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary) (findings metrics.Findings) {
-	d := m.driver
-	p := d.profile
-	timelines := d.profile.population.timelines
+	driver := m.driver
+	profile := driver.profile
+	timelines := driver.profile.population.timelines
 	if ms := summary.Tasks.TaskTimeMs(); ms > 0 {
 		load.TaskS = new(roundedSeconds(ms))
 	}
@@ -205,15 +205,15 @@ func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary
 	summary.Findings.Join(m.checkLockStep(summary)...)
 
 	// Nothing was measured if the run ended during the priming calls or the warm-up.
-	if d.primingSlots > 0 || load.WindowS == nil || *load.WindowS == 0 {
+	if driver.primingSlots > 0 || load.WindowS == nil || *load.WindowS == 0 {
 		load.Level = 0
 	}
-	neededMs := timelines.settlingMs(d.idleCaps)
-	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs // something stopped the run before its planned duration
+	neededMs := timelines.settlingMs(driver.idleCaps)
+	endedEarly := driver.nowMs < profile.CutOffMs-profile.OvertimeMs // something stopped the run before its planned duration
 	switch {
 	case load.Level == 0, endedEarly && *load.WindowS*1000 < neededMs/maxWarmUpFraction:
 		findings.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",
-			human.Plural(p.Users, "user"), m.advise(m.fillAdvice(p.Users)))
+			human.Plural(profile.Users, "user"), m.advise(m.fillAdvice(profile.Users)))
 	case *load.WarmUpS < roundedSeconds(neededMs):
 		findings.Add("not_steady",
 			"The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",

@@ -71,28 +71,28 @@ type queuedCall struct {
 	node         int32 // none: the end of the task run
 }
 
-func (d *queuedCall) before(o *queuedCall) bool {
-	return d.atMs < o.atMs || (d.atMs == o.atMs && d.winsTie(o))
+func (q *queuedCall) before(o *queuedCall) bool {
+	return q.atMs < o.atMs || (q.atMs == o.atMs && q.winsTie(o))
 }
 
 // winsTie orders two calls that are due at the same time, so that every run releases them alike.
-func (d *queuedCall) winsTie(o *queuedCall) bool {
+func (q *queuedCall) winsTie(o *queuedCall) bool {
 	switch {
-	case d.run != nil && d.run.ordersByID && d.id() != o.id():
-		return d.id() < o.id()
-	case d.line != o.line:
-		return d.line < o.line
-	case d.taskPosition != o.taskPosition:
-		return d.taskPosition < o.taskPosition
+	case q.run != nil && q.run.ordersByID && q.id() != o.id():
+		return q.id() < o.id()
+	case q.line != o.line:
+		return q.line < o.line
+	case q.taskPosition != o.taskPosition:
+		return q.taskPosition < o.taskPosition
 	}
-	return d.node < o.node
+	return q.node < o.node
 }
 
-func (d *queuedCall) id() string {
-	if d.node == none {
+func (q *queuedCall) id() string {
+	if q.node == none {
 		return ""
 	}
-	return d.run.task.Nodes[d.node].ID
+	return q.run.task.Nodes[q.node].ID
 }
 
 // nodeProgress says how far a node has come: sent (0), k output tokens generated (k), or ended.
@@ -149,155 +149,155 @@ func newTaskRun(
 
 // runsInLoop reports whether the driver hands a node to the loop. That loop is the event loop that owns the driver. Any
 // other node simply ends after its known duration.
-func (p *taskRun) runsInLoop(n *trace.Node) bool {
-	return n.Kind == trace.LLM || (p.runsTool != nil && p.runsTool(n))
+func (r *taskRun) runsInLoop(n *trace.Node) bool {
+	return n.Kind == trace.LLM || (r.runsTool != nil && r.runsTool(n))
 }
 
 // start schedules the root nodes.
-func (p *taskRun) start() {
-	p.linkEdges()
-	for i := range p.task.Nodes {
-		if len(p.task.Nodes[i].After) == 0 {
-			p.scheduleNode(i)
+func (r *taskRun) start() {
+	r.linkEdges()
+	for i := range r.task.Nodes {
+		if len(r.task.Nodes[i].After) == 0 {
+			r.scheduleNode(i)
 		}
 	}
 }
 
 // startRecorded ignores dependencies and queues each later call at its recorded start,
 // which already includes tools and waits.
-func (p *taskRun) startRecorded(tt *timetable) {
-	startMs := p.endMs // no node has run yet, so this is still the task's start
-	for i := range p.task.Nodes {
-		switch n := &p.task.Nodes[i]; {
+func (r *taskRun) startRecorded(tt *timetable) {
+	startMs := r.endMs // no node has run yet, so this is still the task's start
+	for i := range r.task.Nodes {
+		switch n := &r.task.Nodes[i]; {
 		case n.Kind != trace.LLM:
 		case len(n.After) > 0:
-			p.enqueueCall(queuedCall{
+			r.enqueueCall(queuedCall{
 				atMs: max(startMs, tt.toRunMs(n.Details.Recorded.StartMs)),
 				line: n.Line,
 				node: int32(i),
 			})
 		default:
-			p.enqueueCall(queuedCall{atMs: p.nodes[i].readyMs, line: n.Line, node: int32(i)})
+			r.enqueueCall(queuedCall{atMs: r.nodes[i].readyMs, line: n.Line, node: int32(i)})
 		}
 	}
 }
 
 // linkEdges builds each node's list of outgoing edges, sorted by target.
-func (p *taskRun) linkEdges() {
+func (r *taskRun) linkEdges() {
 	count := 0
-	for i := range p.nodes {
-		count += p.nodes[i].pendingEdges
+	for i := range r.nodes {
+		count += r.nodes[i].pendingEdges
 	}
 
 	// Each edge goes to the front of its list, so visit the targets in reverse.
-	p.edges = make([]outEdge, 0, count)
-	for i := len(p.nodes) - 1; i >= 0; i-- {
-		for k := range p.task.Nodes[i].After {
-			e := &p.task.Nodes[i].After[k]
-			from := &p.nodes[e.From]
-			p.edges = append(p.edges, outEdge{Edge: e, to: i, next: from.firstOutEdge})
-			from.firstOutEdge = len(p.edges) - 1
+	r.edges = make([]outEdge, 0, count)
+	for i := len(r.nodes) - 1; i >= 0; i-- {
+		for k := range r.task.Nodes[i].After {
+			e := &r.task.Nodes[i].After[k]
+			from := &r.nodes[e.From]
+			r.edges = append(r.edges, outEdge{Edge: e, to: i, next: from.firstOutEdge})
+			from.firstOutEdge = len(r.edges) - 1
 		}
 	}
 }
 
 // scheduleNode is called when all edges into a node have fired. It queues a node that the loop runs. Any other node has
 // a known duration, so its edges fire right away, with times that may lie in the future.
-func (p *taskRun) scheduleNode(i int) {
-	startMs := p.nodes[i].readyMs
-	n := &p.task.Nodes[i]
-	if p.runsInLoop(n) {
-		p.enqueueCall(queuedCall{atMs: startMs, node: int32(i)})
+func (r *taskRun) scheduleNode(i int) {
+	startMs := r.nodes[i].readyMs
+	n := &r.task.Nodes[i]
+	if r.runsInLoop(n) {
+		r.enqueueCall(queuedCall{atMs: startMs, node: int32(i)})
 		return
 	}
 
-	endMs := startMs + n.DurationMs/p.speedup
-	p.endMs = max(p.endMs, endMs)
-	p.reportTool(i, startMs, n.DurationMs/p.speedup)
-	p.fireEdges(i, progressSent, startMs)
-	p.fireEdges(i, progressEnded, endMs)
+	endMs := startMs + n.DurationMs/r.speedup
+	r.endMs = max(r.endMs, endMs)
+	r.reportTool(i, startMs, n.DurationMs/r.speedup)
+	r.fireEdges(i, progressSent, startMs)
+	r.fireEdges(i, progressEnded, endMs)
 }
 
-func (p *taskRun) enqueueCall(call queuedCall) {
-	call.taskPosition = p.position
-	call.run = p
-	p.queue.push(call)
-	p.numQueued++
-	p.nodes[call.node].isQueued = true
-	if p.announce != nil {
-		p.announce(p.task, call.node, call.atMs)
+func (r *taskRun) enqueueCall(call queuedCall) {
+	call.taskPosition = r.position
+	call.run = r
+	r.queue.push(call)
+	r.numQueued++
+	r.nodes[call.node].isQueued = true
+	if r.announce != nil {
+		r.announce(r.task, call.node, call.atMs)
 	}
 }
 
 // fireEdges records the progress that node i has reached at atMs, and fires the satisfied edges.
-func (p *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
-	for k := p.nodes[i].firstOutEdge; k != none; k = p.edges[k].next {
-		e := &p.edges[k]
+func (r *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
+	for k := r.nodes[i].firstOutEdge; k != none; k = r.edges[k].next {
+		e := &r.edges[k]
 		if e.hasFired || !progress.fires(e.Edge) {
 			continue
 		}
 
 		e.hasFired = true
-		to := &p.nodes[e.to]
-		to.readyMs = max(to.readyMs, atMs+e.DelayMs/p.speedup)
+		to := &r.nodes[e.to]
+		to.readyMs = max(to.readyMs, atMs+e.DelayMs/r.speedup)
 		to.pendingEdges--
 		if to.pendingEdges == 0 {
-			p.scheduleNode(e.to)
+			r.scheduleNode(e.to)
 		}
 	}
 }
 
 // recordSend records that a queued call has been sent at atMs.
-func (p *taskRun) recordSend(i int32, atMs float64) {
-	p.numQueued--
-	p.nodes[i].isQueued = false
-	p.unreleasedNodes--
-	p.numRunning++
-	if p.task.Nodes[i].Kind == trace.LLM {
-		p.unreleasedCalls--
+func (r *taskRun) recordSend(i int32, atMs float64) {
+	r.numQueued--
+	r.nodes[i].isQueued = false
+	r.unreleasedNodes--
+	r.numRunning++
+	if r.task.Nodes[i].Kind == trace.LLM {
+		r.unreleasedCalls--
 	}
-	p.fireEdges(int(i), progressSent, atMs)
+	r.fireEdges(int(i), progressSent, atMs)
 }
 
 // recordEnd records that a call in flight has ended.
-func (p *taskRun) recordEnd(i int32, atMs float64) {
-	p.numRunning--
-	p.endMs = max(p.endMs, atMs)
-	p.reportTool(int(i), p.nodes[i].readyMs, atMs-p.nodes[i].readyMs)
-	if !p.hasFailed {
-		p.fireEdges(int(i), progressEnded, atMs)
+func (r *taskRun) recordEnd(i int32, atMs float64) {
+	r.numRunning--
+	r.endMs = max(r.endMs, atMs)
+	r.reportTool(int(i), r.nodes[i].readyMs, atMs-r.nodes[i].readyMs)
+	if !r.hasFailed {
+		r.fireEdges(int(i), progressEnded, atMs)
 	}
 }
 
 // recordFailure records a failed call at atMs and drops the rest of the task. nodes counts the dropped calls and
 // executed tools; calls counts only the calls.
-func (p *taskRun) recordFailure(atMs float64) (nodes, calls int) {
-	p.numRunning--
-	p.endMs = atMs
-	p.hasFailed = true
-	if p.numQueued > 0 {
-		p.queue.removeAll(func(call queuedCall) bool { return call.run == p })
-		p.numQueued = 0
+func (r *taskRun) recordFailure(atMs float64) (nodes, calls int) {
+	r.numRunning--
+	r.endMs = atMs
+	r.hasFailed = true
+	if r.numQueued > 0 {
+		r.queue.removeAll(func(call queuedCall) bool { return call.run == r })
+		r.numQueued = 0
 	}
 
-	nodes = p.unreleasedNodes
-	p.unreleasedNodes = 0
-	calls = p.unreleasedCalls
-	p.unreleasedCalls = 0
+	nodes = r.unreleasedNodes
+	r.unreleasedNodes = 0
+	calls = r.unreleasedCalls
+	r.unreleasedCalls = 0
 	return nodes, calls
 }
 
 // isFinished reports whether the task run has no pending or running nodes. endMs may still be in the future.
-func (p *taskRun) isFinished() bool { return p.unreleasedNodes == 0 && p.numRunning == 0 }
+func (r *taskRun) isFinished() bool { return r.unreleasedNodes == 0 && r.numRunning == 0 }
 
-// awaitedOutput returns the smallest output position of a call that another node waits for, or 0.
-func (p *taskRun) awaitedOutput(i int32) int32 {
+// nextAwaitedOutput returns the smallest output position of a call that another node waits for, or 0.
+func (r *taskRun) nextAwaitedOutput(i int32) int32 {
 	var minTokens int32
-	if p.hasFailed {
+	if r.hasFailed {
 		return 0
 	}
-	for k := p.nodes[i].firstOutEdge; k != none; k = p.edges[k].next {
-		e := &p.edges[k]
+	for k := r.nodes[i].firstOutEdge; k != none; k = r.edges[k].next {
+		e := &r.edges[k]
 		awaitsOutput := e.Trigger == trace.Output && !e.hasFired
 		if awaitsOutput && (minTokens == 0 || e.AtOutput < minTokens) {
 			minTokens = e.AtOutput

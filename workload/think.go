@@ -59,11 +59,11 @@ func (s thinkSpread) varyTask(t *trace.Task) (varies bool) {
 		return false
 	}
 
-	r := arrival.NewRand(s.seed, "workload.think\x00"+t.ID)
+	rng := arrival.NewRand(s.seed, "workload.think\x00"+t.ID)
 	changeMs := func(thinkMs float64) float64 {
 		maxChangeMs := s.maxChangeMs(thinkMs)
 		varies = varies || maxChangeMs > 0
-		return float64(maxChangeMs * (float64(2*r.Float64()) - 1))
+		return float64(maxChangeMs * (float64(2*rng.Float64()) - 1))
 	}
 
 	// The copied edges of all nodes are appended to one slice, of which each node gets its part.
@@ -88,14 +88,14 @@ func (s thinkSpread) varyTask(t *trace.Task) (varies bool) {
 // copy of a task has think times of its own, and the result includes their difference, so that longer think times do
 // not count as a slowdown.
 func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
-	p := d.profile
-	if p == nil || p.thinkSpread.fraction == 0 {
+	profile := d.profile
+	if profile == nil || profile.thinkSpread.fraction == 0 {
 		return alone.Of
 	}
 
-	positions := make(map[string]int, p.taskPool.Len())
-	for i := range p.taskPool.Len() {
-		positions[p.taskPool.Repeated(i).ID] = i
+	positions := make(map[string]int, profile.taskPool.Len())
+	for i := range profile.taskPool.Len() {
+		positions[profile.taskPool.Repeated(i).ID] = i
 	}
 
 	return func(task string) float64 {
@@ -104,11 +104,11 @@ func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 			i = positions[task[:mark]] // a copy has its original's name, with the round as a suffix
 		}
 
-		t := p.taskPool.Repeated(i)
+		t := profile.taskPool.Repeated(i)
 		t.ID = task
-		p.thinkSpread.varyTask(t)
+		profile.thinkSpread.varyTask(t)
 		// Add by how much the sampled think times make this copy longer than its original.
-		return alone.Of(task) + newCappedTimeline(t, p.thinkSpread.capMs).durationMs -
-			p.population.timelines.byTask[i].durationMs
+		return alone.Of(task) + newCappedTimeline(t, profile.thinkSpread.capMs).durationMs -
+			profile.population.timelines.byTask[i].durationMs
 	}
 }

@@ -33,36 +33,36 @@ func newTimeline(t *trace.Task) taskTimeline {
 	timeline := make(taskTimeline, len(t.Nodes))
 	releaseMs := recordedRelease(t)
 	for i := range t.Nodes {
-		n := &t.Nodes[i]
-		s := &timeline[i]
-		if n.Kind != trace.LLM {
-			s.Ms = n.DurationMs
+		node := &t.Nodes[i]
+		span := &timeline[i]
+		if node.Kind != trace.LLM {
+			span.Ms = node.DurationMs
 		}
 
 		// Use the recorded times if the node has them, but let no node start before a node that it depends on.
-		s.StartMs = recordedStart(n) - releaseMs
-		if isFinite(s.StartMs) {
-			if r := n.Details.Recorded; n.Kind == trace.LLM && r.EndMs > r.StartMs {
-				s.Ms = r.EndMs - r.StartMs
+		span.StartMs = recordedStart(node) - releaseMs
+		if isFinite(span.StartMs) {
+			if r := node.Details.Recorded; node.Kind == trace.LLM && r.EndMs > r.StartMs {
+				span.Ms = r.EndMs - r.StartMs
 			}
-			for _, e := range n.After {
-				s.StartMs = max(s.StartMs, timeline[e.From].StartMs)
+			for _, e := range node.After {
+				span.StartMs = max(span.StartMs, timeline[e.From].StartMs)
 			}
 			continue
 		}
 
-		s.StartMs = n.NotBeforeMs
-		for _, e := range n.After {
-			s.StartMs = max(s.StartMs, timeline.firedMs(e))
+		span.StartMs = node.NotBeforeMs
+		for _, e := range node.After {
+			span.StartMs = max(span.StartMs, timeline.firedMs(e))
 		}
 	}
 	return timeline
 }
 
 // firedMs returns when an edge was satisfied, including its delay.
-func (l taskTimeline) firedMs(e trace.Edge) float64 {
+func (tl taskTimeline) firedMs(e trace.Edge) float64 {
 	if e.Trigger == trace.Dispatch { // the edge waits only for the start of its source
-		return l[e.From].StartMs + e.DelayMs
+		return tl[e.From].StartMs + e.DelayMs
 	}
-	return l[e.From].StartMs + l[e.From].Ms + e.DelayMs
+	return tl[e.From].StartMs + tl[e.From].Ms + e.DelayMs
 }

@@ -143,26 +143,26 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 
 	// The loads of the sweep run with the settings of the heaviest, and those with other lengths with their own.
 	var measured, predicted [][2]float64
-	for i, l := range slices.Concat(s.loads, s.otherLengths) {
+	for i, load := range slices.Concat(s.loads, s.otherLengths) {
 		server := heavy
 		if i >= len(s.loads) {
-			server = l
+			server = load
 		}
-		ms, err := l.simulate(dir, append(server.flags(), fitFlag))
+		ms, err := load.simulate(dir, append(server.flags(), fitFlag))
 		if err != nil {
 			return nil, err
 		}
 
 		if i >= len(s.loads) {
-			result.errors[3] = append(result.errors[3], ms[tpot]/l.latencyMs[tpot]-1)
+			result.errors[3] = append(result.errors[3], ms[tpot]/load.latencyMs[tpot]-1)
 			continue
 		}
 
 		// The lightest and the heaviest load were fitted to, so only those between them count as errors.
-		measured, predicted = append(measured, l.latencyMs), append(predicted, ms)
+		measured, predicted = append(measured, load.latencyMs), append(predicted, ms)
 		for metric := range ms {
-			if l != light && l != heavy && l.latencyMs[metric] > 0 {
-				result.errors[metric] = append(result.errors[metric], ms[metric]/l.latencyMs[metric]-1)
+			if load != light && load != heavy && load.latencyMs[metric] > 0 {
+				result.errors[metric] = append(result.errors[metric], ms[metric]/load.latencyMs[metric]-1)
 			}
 		}
 	}

@@ -127,7 +127,7 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 			continue
 		}
 
-		l := &publishedLoad{
+		load := &publishedLoad{
 			publisher:  "vllm-bench",
 			server:     r.Text("server"),
 			meanInput:  r.Number("isl"),
@@ -135,7 +135,7 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 			clients:    r.Int("clients"),
 			rate:       r.Number("rate"),
 		}
-		l.settings = []string{
+		load.settings = []string{
 			"latency.gpu=" + s[0],
 			"latency.model_name=" + s[1],
 			"latency.weights=" + s[2],
@@ -144,23 +144,23 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 		}
 
 		// Each row is a request. Consecutive rows with the same server, lengths and clients belong to one load.
-		if n := len(loads); n > 0 && loads[n-1].server == l.server &&
-			loads[n-1].lengths() == l.lengths() && loads[n-1].clients == l.clients {
-			l = loads[n-1]
+		if n := len(loads); n > 0 && loads[n-1].server == load.server &&
+			loads[n-1].lengths() == load.lengths() && loads[n-1].clients == load.clients {
+			load = loads[n-1]
 		} else {
-			loads = append(loads, l)
+			loads = append(loads, load)
 		}
-		promptTokens[l] += r.Number("input")
-		times[l] = [2][]float64{
-			append(times[l][tpot], r.Number("tpot_ms")),
-			append(times[l][ttft], r.Number("ttft_ms")),
+		promptTokens[load] += r.Number("input")
+		times[load] = [2][]float64{
+			append(times[load][tpot], r.Number("tpot_ms")),
+			append(times[load][ttft], r.Number("ttft_ms")),
 		}
 	}
 
-	for l, latencies := range times {
-		l.numRequests = len(latencies[tpot])
-		l.meanInput = promptTokens[l] / float64(l.numRequests) // a tenth below the nominal length
-		l.latencyMs, l.statistics = [2]float64{
+	for load, latencies := range times {
+		load.numRequests = len(latencies[tpot])
+		load.meanInput = promptTokens[load] / float64(load.numRequests) // a tenth below the nominal length
+		load.latencyMs, load.statistics = [2]float64{
 			fit.Median(latencies[tpot]),
 			fit.Median(latencies[ttft]),
 		}, [2]string{"median", "median"}

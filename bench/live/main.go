@@ -121,7 +121,7 @@ func (l clientLoad) writeTrace(path string) error {
 
 // newTask returns a task in which waits for a tool and calls alternate.
 func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
-	t := &trace.Task{ID: fmt.Sprintf("t%d", i)}
+	task := &trace.Task{ID: fmt.Sprintf("t%d", i)}
 	ids := func(n, from int) []uint32 {
 		list := make([]uint32, n)
 		for k := range list {
@@ -153,9 +153,9 @@ func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
 			OutputTokens: int32(l.outputTokens),
 			Output:       token.IDs(ids(l.outputTokens, 3*k)),
 		}
-		t.Nodes = append(t.Nodes, tool, call)
+		task.Nodes = append(task.Nodes, tool, call)
 	}
-	return t
+	return task
 }
 
 // report prints the lag and the cost of a chunk and of a call, short being the same calls

@@ -65,35 +65,35 @@ func checkCorpus() (ok bool) {
 	ok = true
 	merits := make([]shortcutMerit, len(search.Shortcuts))
 	var undercut []string
-	for _, q := range readCorpus() {
-		if !isChosen(q.name) {
+	for _, question := range readCorpus() {
+		if !isChosen(question.name) {
 			continue
 		}
 
-		logPath := q.writeLog(dir)
-		b := &searchBench{space: q.searchSpace(logPath), trialDir: storeDir}
-		answer := b.search("")
-		cheapest := q.cheapestCost
+		logPath := question.writeLog(dir)
+		bench := &searchBench{space: question.searchSpace(logPath), trialDir: storeDir}
+		answer := bench.search("")
+		cheapest := question.cheapestCost
 		if *exhaustive {
-			cheapest = b.cheapestCost(answer.cost)
+			cheapest = bench.cheapestCost(answer.cost)
 		}
 
 		fmt.Printf("%-18s costs %v, cheapest %v; %d calls, %d configurations, first winner refuted: %t\n",
-			q.name, answer.cost, cheapest, answer.numCalls, len(b.space.Shapes()), answer.isRefuted)
+			question.name, answer.cost, cheapest, answer.numCalls, len(bench.space.Shapes()), answer.isRefuted)
 		if answer.cost < answer.firstCost {
-			undercut = append(undercut, fmt.Sprintf("%s (%v, %v)", q.name, answer.firstCost, answer.cost))
+			undercut = append(undercut, fmt.Sprintf("%s (%v, %v)", question.name, answer.firstCost, answer.cost))
 		}
-		ok = ok && answer.cost <= q.maxAnswerCost && cheapest == q.cheapestCost
+		ok = ok && answer.cost <= question.maxAnswerCost && cheapest == question.cheapestCost
 
 		// An answer that is not the cheapest must be no worse than the earlier program's.
 		if *earlierProgram != "" && answer.cost > cheapest {
-			before := q.costBy(*earlierProgram, logPath)
-			fmt.Printf("%-18s cost %v before\n", q.name, before)
+			before := question.costBy(*earlierProgram, logPath)
+			fmt.Printf("%-18s cost %v before\n", question.name, before)
 			ok = ok && answer.cost <= before
 		}
 
 		for i, shortcut := range search.Shortcuts {
-			merits[i].add(q.name, answer, b.search(shortcut))
+			merits[i].add(question.name, answer, bench.search(shortcut))
 		}
 	}
 

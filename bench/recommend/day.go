@@ -20,21 +20,21 @@ func writeDay(dir string, calls int) string {
 	const dayS = 86400
 	type row struct{ ms, session, prompt, cached, answer int }
 	var rows []row
-	r := rand.New(rand.NewPCG(1, 0))
+	random := rand.New(rand.NewPCG(1, 0))
 	logNormal := func(mu, sigma float64) int {
-		return int(math.Exp(mu + float64(sigma*r.NormFloat64())))
+		return int(math.Exp(mu + float64(sigma*random.NormFloat64())))
 	}
 
 	for session := 0; len(rows) < calls; session++ {
 		// A session gets a uniform start time, and is kept with a probability that follows the time of day.
-		atS := float64(dayS * r.Float64())
-		goesOn := r.Float64() < 0.6+float64(0.4*math.Cos(2*math.Pi*(atS/dayS-14.0/24)))
-		for context := 1024; goesOn && atS < dayS && context < 24000; goesOn = r.Float64() > 0.3 {
+		atS := float64(dayS * random.Float64())
+		goesOn := random.Float64() < 0.6+float64(0.4*math.Cos(2*math.Pi*(atS/dayS-14.0/24)))
+		for context := 1024; goesOn && atS < dayS && context < 24000; goesOn = random.Float64() > 0.3 {
 			prompt := context + min(6000, logNormal(6.3, 1)) + 1
 			answer := min(2000, logNormal(5.4, 0.7)) + 2
 			rows = append(rows, row{int(1000 * atS), session, prompt, context / 16 * 16, answer})
 			context = prompt + answer
-			atS += float64(answer)/25 + 3 + float64(45*r.ExpFloat64())
+			atS += float64(answer)/25 + 3 + float64(45*random.ExpFloat64())
 		}
 	}
 

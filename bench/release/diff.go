@@ -40,7 +40,7 @@ type outputIndex struct {
 }
 
 func indexOutput(documents map[string]json.RawMessage) outputIndex {
-	c := outputIndex{
+	index := outputIndex{
 		map[fieldPath][]string{},
 		map[string]bool{"": true},
 		map[string]any{},
@@ -48,25 +48,25 @@ func indexOutput(documents map[string]json.RawMessage) outputIndex {
 	for name, doc := range documents {
 		var value any
 		_ = json.Unmarshal(doc, &value) // a file that is not JSON stays null
-		c.add(name, fieldPath{key: digestPattern.ReplaceAllString(path.Base(name), "*")}, value)
+		index.add(name, fieldPath{key: digestPattern.ReplaceAllString(path.Base(name), "*")}, value)
 	}
-	return c
+	return index
 }
 
-func (o outputIndex) add(exactPath string, f fieldPath, value any) {
-	types := o.typesByField[f]
+func (o outputIndex) add(exactPath string, field fieldPath, value any) {
+	types := o.typesByField[field]
 	if name := fmt.Sprintf("%T", value); value != nil && !slices.Contains(types, name) {
 		types = append(types, name)
 	}
-	o.typesByField[f] = types
+	o.typesByField[field] = types
 
 	switch v := value.(type) {
 	case string:
 	case map[string]any:
-		o.isObject[f.String()] = true
+		o.isObject[field.String()] = true
 		o.valuesByPath[exactPath] = "an object"
 		for key, inner := range v {
-			o.add(exactPath+"."+key, fieldPath{f.String(), key}, inner)
+			o.add(exactPath+"."+key, fieldPath{field.String(), key}, inner)
 		}
 	case []any:
 		o.valuesByPath[exactPath] = float64(len(v))
@@ -78,7 +78,7 @@ func (o outputIndex) add(exactPath string, f fieldPath, value any) {
 			label := labelOf(entry)
 			o.add(
 				fmt.Sprintf("%s[%s%d]", exactPath, label, seen[label]),
-				fieldPath{f.parent, f.key + "[]"},
+				fieldPath{field.parent, field.key + "[]"},
 				entry,
 			)
 			seen[label]++

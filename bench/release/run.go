@@ -139,32 +139,32 @@ func (s *session) compareBuilds(args []string) {
 
 // runBoth runs each build in a copy of startDir, under the same path. It moves the earlier build's copy to resultDir.
 func (s *session) runBoth(args []string, startDir, resultDir string) commandRecord {
-	r := commandRecord{Source: s.kind, Where: s.name, Args: args}
-	r.Live = slices.ContainsFunc(args, func(arg string) bool {
+	record := commandRecord{Source: s.kind, Where: s.name, Args: args}
+	record.Live = slices.ContainsFunc(args, func(arg string) bool {
 		return slices.Contains(s.allowedAddresses, flagValue(arg))
 	})
 	runInCopy := func(program string, limit time.Duration) buildResult {
 		exitOnError(os.RemoveAll(s.dir))
 		exitOnError(exec.Command("cp", "-pPR", startDir, s.dir).Run())
 		oldTimes := fileTimes(s.dir)
-		o := s.runProgram(limit, program, args...)
-		o.Documents = collectDocuments(s.dir, oldTimes, o.stdout)
-		return o
+		result := s.runProgram(limit, program, args...)
+		result.Documents = collectDocuments(s.dir, oldTimes, result.stdout)
+		return result
 	}
 
-	r.Before = runInCopy(s.oldProgram, s.timeLimit)
+	record.Before = runInCopy(s.oldProgram, s.timeLimit)
 	exitOnError(os.RemoveAll(resultDir))
 	exitOnError(os.Rename(s.dir, resultDir))
 
-	switch r.Before.Status {
+	switch record.Before.Status {
 	case statusBadInput:
-		r.Skipped = "the earlier build refuses it"
+		record.Skipped = "the earlier build refuses it"
 	case statusKilled:
-		r.Skipped = "the earlier build exceeds the time limit"
+		record.Skipped = "the earlier build exceeds the time limit"
 	default:
-		r.After = runInCopy(s.newProgram, 3*s.timeLimit)
+		record.After = runInCopy(s.newProgram, 3*s.timeLimit)
 	}
-	return r
+	return record
 }
 
 // runProgram runs a program in the session's folder.

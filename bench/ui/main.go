@@ -92,8 +92,8 @@ func printRow(name string, cells []string) {
 func timeAnswer(form string) [numStages]float64 {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	var w stopwatch
-	server, err := ui.Listen(ctx, ui.Options{Run: w.run})
+	var watch stopwatch
+	server, err := ui.Listen(ctx, ui.Options{Run: watch.run})
 	exitOnError(err)
 	defer server.Close()
 	go server.Serve(ctx)
@@ -104,18 +104,18 @@ func timeAnswer(form string) [numStages]float64 {
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	request.Header.Set("X-Token", token)
 
-	w = stopwatch{startCPUS: cpuSeconds(os.Getpid())}
+	watch = stopwatch{startCPUS: cpuSeconds(os.Getpid())}
 	response, err := http.DefaultClient.Do(request)
 	exitOnError(err)
 	defer response.Body.Close()
 	_, err = io.Copy(io.Discard, response.Body)
 	exitOnError(err)
 
-	w.cpuSByStage[stageBand] = w.pageCPUS() + w.commandCPU.Seconds()
-	if w.numTrials < 2 || w.cpuSByStage[stageKnee] == 0 {
+	watch.cpuSByStage[stageBand] = watch.pageCPUS() + watch.commandCPU.Seconds()
+	if watch.numTrials < 2 || watch.cpuSByStage[stageKnee] == 0 {
 		log.Fatalf("%s: the page gave no whole answer", form)
 	}
-	return w.cpuSByStage
+	return watch.cpuSByStage
 }
 
 // stopwatch runs the page's command, and notes the time when the page has drawn the event of a stage.

@@ -13,13 +13,13 @@ import (
 )
 
 // explainSpeed compares a measurement with the prediction for its servers. flag is one of the flags that describe them.
-func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag string) error {
+func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, serverFlag string) error {
 	if slices.ContainsFunc(args, isSimulation) {
-		return usererr.Conflict("--"+flag, "a simulated run").Because("a simulation describes its own servers").
-			Remedy("Remove --%s, or name a benchmark's result, a log or a replay.", flag)
+		return usererr.Conflict("--"+serverFlag, "a simulated run").Because("a simulation describes its own servers").
+			Remedy("Remove --%s, or name a benchmark's result, a log or a replay.", serverFlag)
 	}
 	if f.options.Trace != nil {
-		return usererr.Conflict("--trace", "--"+flag).Because("a server's speed is judged on the measured requests").
+		return usererr.Conflict("--trace", "--"+serverFlag).Because("a server's speed is judged on the measured requests").
 			Remedy("Remove --trace.")
 	}
 	if f.options.Attain > 0 && f.options.Target == nil {

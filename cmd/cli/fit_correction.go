@@ -200,23 +200,23 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 
 // findingsTable has the findings of a correction, and the columns that it did not read.
 func findingsTable(outcome *fitting.Outcome) page.Table {
-	closing := page.Table{Findings: outcome.Findings}
+	table := page.Table{Findings: outcome.Findings}
 	var notRead []string
 	for _, l := range outcome.Loads {
 		isListed := func(name string) bool { return slices.Contains(notRead, name) }
 		notRead = append(notRead, slices.DeleteFunc(slices.Clone(l.NotRead), isListed)...)
 	}
-	closing.AddText("not read", human.Names(notRead))
-	return closing
+	table.AddText("not read", human.Names(notRead))
+	return table
 }
 
 // cardNotes says in sentences what was fitted.
-func cardNotes(c *fit.Card) []string {
-	requests, factor := c.Requests, c.Weights[0]
+func cardNotes(card *fit.Card) []string {
+	requests, factor := card.Requests, card.Weights[0]
 	notes := []string{
 		fmt.Sprintf("Your forward passes take %s times as long as predicted.", fitting.FormatFactor(factor)),
 	}
-	if t := terms.Of(c); t != terms.None {
+	if t := terms.Of(card); t != terms.None {
 		notes[0] = fmt.Sprintf("On your servers, %s.", t.Times(factor))
 	}
 
@@ -228,7 +228,7 @@ func cardNotes(c *fit.Card) []string {
 			human.Duration(requests.RequestUs/1000)))
 	}
 
-	if ms := c.Settings.ImageMs; ms != nil {
+	if ms := card.Settings.ImageMs; ms != nil {
 		notes = append(notes, fmt.Sprintf("A megapixel of an image takes %s in the CPU's queue.", human.Duration(*ms)))
 	}
 	if requests.PromptTokenUs > 0 {

@@ -36,12 +36,12 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 
-	key := strings.TrimSpace(os.Getenv(apiKeyVariable))
-	o := livefit.Options{
+	apiKey := strings.TrimSpace(os.Getenv(apiKeyVariable))
+	opts := livefit.Options{
 		WhileBusy: f.whileBusy,
-		Live:      live.Options{Tool: toolInfo(), Key: key, Begun: abort.setCleanup},
+		Live:      live.Options{Tool: toolInfo(), Key: apiKey, Begun: abort.setCleanup},
 	}
-	if err := f.checkTarget(cmd, args, o.Live.Key); err != nil {
+	if err := f.checkTarget(cmd, args, opts.Live.Key); err != nil {
 		return err
 	}
 	base, pace, err := f.loadServerConfig(cmd, nil)
@@ -49,7 +49,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 		return err
 	}
 
-	server, err := livefit.QueryServer(ctx, f.targetURL, &o.Live)
+	server, err := livefit.QueryServer(ctx, f.targetURL, &opts.Live)
 	if err != nil {
 		return asRunFailure(err)
 	}
@@ -63,16 +63,16 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 
 	bar := newLiveProgress(cmd.ErrOrStderr(), false)
 	defer bar.stop()
-	o.Live.Progress = func(now live.Progress) {
+	opts.Live.Progress = func(now live.Progress) {
 		now.Calls++ // a full bar would end, and this one serves all loads
 		bar.update(now)
 	}
-	o.Say = func(line string) { printRemark(bar.writerAbove(cmd.ErrOrStderr()), line) }
+	opts.Say = func(line string) { printRemark(bar.writerAbove(cmd.ErrOrStderr()), line) }
 
 	abort.runningMessage = "interrupted: the same command goes on with the finished loads in " +
 		f.outFile + runsSuffix + ", if the server's token counter has not moved"
 	abort.isRunning.Store(true)
-	err = asRunFailure(probe.Measure(ctx, o))
+	err = asRunFailure(probe.Measure(ctx, opts))
 	bar.stop()
 	if err == nil {
 		err = f.fitProbe(ctx, cmd, probe, base, pace)
@@ -86,7 +86,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 }
 
 // checkTarget rejects the inputs that a measurement cannot use, and gives --out its default.
-func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) error {
+func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, apiKey string) error {
 	for _, name := range []string{"pass-log", "requests", "rate", "shared-prefix"} {
 		if cmd.Flags().Changed(name) {
 			return conflictWithTarget("--" + name)
@@ -95,7 +95,7 @@ func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) er
 	switch {
 	case len(args) > 0:
 		return conflictWithTarget("the file " + args[0])
-	case !httpguts.ValidHeaderFieldValue(key):
+	case !httpguts.ValidHeaderFieldValue(apiKey):
 		return usererr.New("%s has a line break or another control character", apiKeyVariable).
 			Remedy("Set it to the key alone.")
 	case f.outFile == "" && pathExists(defaultFitFile):

@@ -87,23 +87,23 @@ func nameByFlag(flags *pflag.FlagSet, key string) usererr.Name {
 }
 
 // flagForKey finds a setting's flag in the tables, or by its last path element or its section.
-func flagForKey(flags *pflag.FlagSet, field string) string {
-	if flag, ok := flagsByKey(flags)[field]; ok {
+func flagForKey(flags *pflag.FlagSet, key string) string {
+	if flag, ok := flagsByKey(flags)[key]; ok {
 		return strings.TrimPrefix(flag, "--")
 	}
-	if name, ok := extraFlagsByKey[strings.TrimPrefix(field, "engine.")]; ok {
+	if name, ok := extraFlagsByKey[strings.TrimPrefix(key, "engine.")]; ok {
 		return name
 	}
-	if strings.HasPrefix(field, "sla.classes.") {
+	if strings.HasPrefix(key, "sla.classes.") {
 		return "slo"
 	}
 
-	name := strings.ReplaceAll(field, "_", "-")
+	name := strings.ReplaceAll(key, "_", "-")
 	section, _, _ := strings.Cut(name, ".")
 	for _, name := range []string{name[strings.LastIndexByte(name, '.')+1:], section} {
 		if flags.Lookup(name) != nil {
 			return name
 		}
 	}
-	return field
+	return key
 }

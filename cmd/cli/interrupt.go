@@ -36,19 +36,19 @@ func abortUntilWriting(parent context.Context) (beginWriting func() context.Cont
 
 // onSignals returns a context that the first stop signal cancels. That signal aborts if a's run has
 // not started. A later signal calls second.
-func onSignals(parent context.Context, a *aborter, second func()) (ctx context.Context, stop func()) {
+func onSignals(parent context.Context, a *aborter, onSecond func()) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(parent)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
 
 	done := make(chan struct{})
-	first := func() {
+	onFirst := func() {
 		if !a.isRunning.Load() {
 			a.exitNow()
 		}
 		cancel()
 	}
-	go watchSignals(signals, done, first, second)
+	go watchSignals(signals, done, onFirst, onSecond)
 
 	return ctx, func() {
 		signal.Stop(signals)
@@ -62,9 +62,9 @@ func onSignals(parent context.Context, a *aborter, second func()) (ctx context.C
 const signalDebounce = 200 * time.Millisecond
 
 // watchSignals calls first on the first signal and second on the next.
-func watchSignals(signals <-chan os.Signal, done <-chan struct{}, first, second func()) {
+func watchSignals(signals <-chan os.Signal, done <-chan struct{}, onFirst, onSecond func()) {
 	var last time.Time
-	for _, handle := range []func(){first, second} {
+	for _, handle := range []func(){onFirst, onSecond} {
 		for distinct := false; !distinct; {
 			select {
 			case <-signals:

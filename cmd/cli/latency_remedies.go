@@ -44,14 +44,14 @@ func (f *latencyShowFlags) withRemedies(err error) error {
 // retry resolves the flags with new values for some keys.
 func (f *latencyShowFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPool, error) {
 	changed := *f
-	takeValue(&changed.deployment.TensorParallel, valuesByKey[tunable.TensorParallel])
-	takeValue(&changed.deployment.DataParallel, valuesByKey[tunable.DataParallel])
-	takeValue(&changed.settings.Pipeline, valuesByKey[tunable.PipelineParallel])
-	takeValue(&changed.settings.ExpertGPUs, valuesByKey[tunable.ExpertParallel])
-	takeValue(&changed.deployment.DecodeContextParallel, valuesByKey[deploy.DCPKey])
-	takeValue(&changed.settings.Weights, valuesByKey[tunable.Weights])
-	takeValue(&changed.memory.Utilization, valuesByKey[tunable.GPUMemoryUtilization])
-	takeValue(&changed.memory.MaxSeqs, valuesByKey[tunable.MaxNumSeqs])
+	setIfGiven(&changed.deployment.TensorParallel, valuesByKey[tunable.TensorParallel])
+	setIfGiven(&changed.deployment.DataParallel, valuesByKey[tunable.DataParallel])
+	setIfGiven(&changed.settings.Pipeline, valuesByKey[tunable.PipelineParallel])
+	setIfGiven(&changed.settings.ExpertGPUs, valuesByKey[tunable.ExpertParallel])
+	setIfGiven(&changed.deployment.DecodeContextParallel, valuesByKey[deploy.DCPKey])
+	setIfGiven(&changed.settings.Weights, valuesByKey[tunable.Weights])
+	setIfGiven(&changed.memory.Utilization, valuesByKey[tunable.GPUMemoryUtilization])
+	setIfGiven(&changed.memory.MaxSeqs, valuesByKey[tunable.MaxNumSeqs])
 
 	d, err := changed.resolve(new(predict.Loader))
 	if valuesByKey[tunable.MaxModelLen] != nil {
@@ -61,8 +61,8 @@ func (f *latencyShowFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPo
 	return []deploy.RetriedPool{{Deployment: &d, KeyOf: func(key string) string { return key }}}, err
 }
 
-// takeValue sets a field unless the value is nil.
-func takeValue[T any](field *T, value any) {
+// setIfGiven sets a field unless the value is nil.
+func setIfGiven[T any](field *T, value any) {
 	if typed, ok := value.(T); ok {
 		*field = typed
 	}

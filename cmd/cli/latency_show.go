@@ -385,20 +385,20 @@ func printPasses(w io.Writer, passes []predictedPass) error {
 		return t.Write(w)
 	}
 
-	p := &passes[0]
-	fmt.Fprintf(w, "%s: %.3f ms\n\n", p.Name, p.Ms)
-	if err := printRanks(w, p.Ranks); err != nil {
+	pass := &passes[0]
+	fmt.Fprintf(w, "%s: %.3f ms\n\n", pass.Name, pass.Ms)
+	if err := printRanks(w, pass.Ranks); err != nil {
 		return err
 	}
 
 	t := screen.NewTable("operator", "ms", "share", "GFLOP", "GB", "of full speed", "<from")
-	for _, l := range p.Lines {
+	for _, l := range pass.Lines {
 		ofPeak, source := "–", human.Join(": ", l.From.String(), l.Source)
 		if l.LimitMs > 0 {
 			ofPeak = fmt.Sprintf("%.0f %%", 100*l.LimitMs/l.Ms)
 		}
 		t.Addf("%s\t%.3f\t%.1f %%\t%.4g\t%.4g\t%s\t%s",
-			l.Name, l.Ms, 100*l.Ms/p.Ms, l.FLOPs/1e9,
+			l.Name, l.Ms, 100*l.Ms/pass.Ms, l.FLOPs/1e9,
 			(l.Bytes+l.Message)/1e9, ofPeak, source)
 	}
 	return t.Write(w)

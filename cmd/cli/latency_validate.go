@@ -147,7 +147,7 @@ func (f *latencyValidateFlags) loadCases() ([]*accuracy.Case, error) {
 	return chosen, nil
 }
 
-func (f *latencyValidateFlags) print(w io.Writer, r *accuracy.Report) error {
+func (f *latencyValidateFlags) print(w io.Writer, report *accuracy.Report) error {
 	table := screen.NewTable("figures", "MAPE", "median", "P90", "bias", "<kind", "<trust", "<metric", "<source")
 	table.Numbered = true
 	addRow := func(g *accuracy.Group, suffix string) {
@@ -161,13 +161,13 @@ func (f *latencyValidateFlags) print(w io.Writer, r *accuracy.Report) error {
 			g.Trust, g.Metric, g.Source, suffix)
 	}
 
-	for i := range r.Totals {
-		addRow(&r.Totals[i], "")
+	for i := range report.Totals {
+		addRow(&report.Totals[i], "")
 	}
 	if f.showGroups {
 		table.Add()
-		for i := range r.Groups {
-			g := &r.Groups[i]
+		for i := range report.Groups {
+			g := &report.Groups[i]
 			addRow(g, fmt.Sprintf(" %s %s %s", g.Engine, g.Model, g.GPU))
 		}
 	}
@@ -175,7 +175,7 @@ func (f *latencyValidateFlags) print(w io.Writer, r *accuracy.Report) error {
 	if err := table.Write(w); err != nil {
 		return err
 	}
-	for _, l := range r.LeftOut {
+	for _, l := range report.LeftOut {
 		if _, err := fmt.Fprintf(w, "left out: %d figures: %s\n", l.Figures, l.Reason); err != nil {
 			return err
 		}

@@ -30,8 +30,8 @@ type againstRun struct {
 
 // addAgainst adds the flags of the comparison.
 func (f *replayFlags) addAgainst(cmd *cobra.Command) {
-	f.comparison.addGates(cmd)
-	f.comparison.addPrimary(cmd)
+	f.compareFlags.addGates(cmd)
+	f.compareFlags.addPrimary(cmd)
 }
 
 // checkAgainst rejects gates that could not be checked after the run.
@@ -46,7 +46,7 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 		return usererr.Needs("--against-worker", "--against").Remedy("Add --against URL, or remove --against-worker.")
 	}
 
-	opts, err := f.comparison.optionsWithGates()
+	opts, err := f.compareFlags.optionsWithGates()
 	if err != nil {
 		return err
 	}
@@ -101,29 +101,29 @@ func (f *replayFlags) runAgainst(
 	return appendError(appendError(err, checkReplayReplaced(results[0])), checkReplayReplaced(results[1]))
 }
 
-func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, opts live.Options, cleanUp func() error) error {
+func (a *againstRun) prepareSides(ctx context.Context, t trace.Trace, opts live.Options, cleanUp func() error) error {
 	// Each side adds its own files to those that an abort deletes.
 	opts.Begun = func(deleteSide func() error) {
 		previousCleanUp := cleanUp
 		cleanUp = func() error { return errors.Join(deleteSide(), previousCleanUp()) }
-		d.abort.setCleanup(cleanUp)
+		a.abort.setCleanup(cleanUp)
 	}
 
-	settings, options := []live.Settings{d.settings, d.settings}, []live.Options{opts, opts}
-	settings[1].Targets, settings[1].Workers = d.againstTargets, d.againstWorkers
-	for i, dir := range d.dirs {
-		settings[i].Run, options[i].Out = d.settings.Run+"-"+filepath.Base(dir), dir // distinct names give distinct cache salts
+	settings, options := []live.Settings{a.settings, a.settings}, []live.Options{opts, opts}
+	settings[1].Targets, settings[1].Workers = a.againstTargets, a.againstWorkers
+	for i, dir := range a.dirs {
+		settings[i].Run, options[i].Out = a.settings.Run+"-"+filepath.Base(dir), dir // distinct names give distinct cache salts
 	}
 
 	sides, failedSide, err := live.PrepareSides(ctx, settings, t, options)
 	if err == nil {
-		d.sides = sides
-		return d.checkTokenizers(sides)
+		a.sides = sides
+		return a.checkTokenizers(sides)
 	}
 	if failedSide == 1 {
 		err = withAgainstFlags(err)
 	}
-	return preparationError(ctx, d.cmd, err)
+	return preparationError(ctx, a.cmd, err)
 }
 
 // withAgainstFlags attributes the errors of servers to the flags that name the second side's.
@@ -137,16 +137,16 @@ func withAgainstFlags(err error) error {
 	return cmp.Or(p.Err(), err)
 }
 
-func (d *againstRun) compareResults(results [2]*live.Result) error {
-	stderr := d.cmd.ErrOrStderr()
+func (a *againstRun) compareResults(results [2]*live.Result) error {
+	stderr := a.cmd.ErrOrStderr()
 	for i, r := range results {
-		d.dirs[i] = cmp.Or(r.Beside, d.dirs[i])
+		a.dirs[i] = cmp.Or(r.Beside, a.dirs[i])
 	}
-	if d.outDir != "" &&
-		!d.quiet &&
+	if a.outDir != "" &&
+		!a.quiet &&
 		results[0].Unchanged == "" &&
 		len(results[0].Repetitions) > 0 {
-		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", d.outDir))
+		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", a.outDir))
 	}
 
 	if results[0].Interrupted {
@@ -154,20 +154,20 @@ func (d *againstRun) compareResults(results [2]*live.Result) error {
 		return errInterrupted
 	}
 
-	opts, err := d.comparison.optionsWithGates()
+	opts, err := a.compareFlags.optionsWithGates()
 	if err != nil {
 		return err
 	}
-	d.comparison.json = d.json
-	d.comparison.showAll = d.verbose
+	a.compareFlags.json = a.json
+	a.compareFlags.showAll = a.verbose
 	opts.SameWorkload = true
 	layOut := func(c reports.Comparisons, showAll bool) []page.Table {
 		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), showAll)
 	}
 
-	compareErr := d.comparison.compareSides(
-		d.cmd,
-		[][]string{d.dirs[:1], d.dirs[1:]},
+	compareErr := a.compareFlags.compareSides(
+		a.cmd,
+		[][]string{a.dirs[:1], a.dirs[1:]},
 		opts,
 		layOut,
 	)
@@ -180,9 +180,9 @@ func (d *againstRun) compareResults(results [2]*live.Result) error {
 	both := &live.Result{Repetitions: slices.Concat(results[0].Repetitions, results[1].Repetitions)}
 	var failOnErr error
 	for _, repetition := range both.Repetitions {
-		failOnErr = cmp.Or(failOnErr, d.failOn.check(repetition.Summary))
+		failOnErr = cmp.Or(failOnErr, a.failOn.check(repetition.Summary))
 	}
-	return errors.Join(d.verdictError(both), failOnErr, compareErr) // the first sets the exit status
+	return errors.Join(a.verdictError(both), failOnErr, compareErr) // the first sets the exit status
 }
 
 // addressOf names the servers of a side as its files do.

@@ -53,19 +53,19 @@ func (f *replayFlags) checkTargets() error {
 		instances := pools[0].Instances
 		return usererr.New("--target names %d servers, but the fleet has %s",
 			targets, human.Plural(instances, "instance")).
-			Remedy("Name each of them or only their gateway, or add %s", f.flagsForPart(targets, instances))
+			Remedy("Name each of them or only their gateway, or add %s", f.flagsForSubset(targets, instances))
 	}
 	return nil
 }
 
-// flagsForPart returns the flags that give some servers their part of a fleet's load.
-func (f *replayFlags) flagsForPart(servers, instances int) string {
-	fraction := float64(servers) / float64(instances)
+// flagsForSubset returns the flags that give some servers their part of a fleet's load.
+func (f *replayFlags) flagsForSubset(numServers, numInstances int) string {
+	fraction := float64(numServers) / float64(numInstances)
 	partOf := func(count int) int { return int(math.Ceil(fraction * float64(count))) }
 	load := &f.config.Arrival
 	isGeneratedJob := f.config.Trace.Input != nil && frommeans.IsJob(load)
 
-	flags := fmt.Sprint("--instances ", servers)
+	flags := fmt.Sprint("--instances ", numServers)
 	if !isGeneratedJob {
 		flags += fmt.Sprintf(" --scale %.4g", fraction**cmp.Or(load.Scale, new(1.0)))
 	} else if load.Concurrency != nil {
@@ -88,7 +88,7 @@ func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 		remarks = append(remarks, "the target stands for the whole fleet, so it must be its gateway")
 	} else if instances > len(f.settings.Targets) {
 		remarks = append(remarks, fmt.Sprintf("--target stands for %d instances; for one: %s",
-			instances, f.flagsForPart(1, instances)))
+			instances, f.flagsForSubset(1, instances)))
 	}
 
 	difference := f.differenceFromInput()
@@ -122,9 +122,9 @@ func (f *replayFlags) differenceFromInput() string {
 
 // storedMetrics returns the main metrics that lie beside the setup of a run or a recommendation, by their keys in a
 // summary.
-func storedMetrics(setup string) map[string]gjson.Result {
+func storedMetrics(setupFile string) map[string]gjson.Result {
 	valuesByKey := map[string]gjson.Result{}
-	switch dir := filepath.Dir(setup); filepath.Base(setup) {
+	switch dir := filepath.Dir(setupFile); filepath.Base(setupFile) {
 	case rundir.InfoFile:
 		summary := readJSON(dir, rundir.SummaryFile)
 		for key, value := range summary.ForEach {

@@ -108,8 +108,8 @@ func (f *expertsFlags) print(w io.Writer, r *moe.Recording, batches []moe.Batch)
 	t := screen.NewTable("phase", "calls", "forward passes", "ids", "profile", "lengths", "uniform")
 	for _, b := range batches {
 		row := []any{b.Phase, b.Calls, b.Passes}
-		for _, touch := range []moe.LayerLoad{b.IDs, b.Profile, b.Lengths, b.Uniform} {
-			row = append(row, fmt.Sprintf("%.1f (%.2f)", touch.Distinct, touch.Busiest))
+		for _, load := range []moe.LayerLoad{b.IDs, b.Profile, b.Lengths, b.Uniform} {
+			row = append(row, fmt.Sprintf("%.1f (%.2f)", load.Distinct, load.Busiest))
 		}
 		t.Add(row...)
 	}

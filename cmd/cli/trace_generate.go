@@ -103,7 +103,7 @@ The same settings and seed give the same trace on every machine. More tasks exte
 	return cmd
 }
 
-func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
+func (f *generateFlags) run(cmd *cobra.Command, serveGenFiles []string) error {
 	beginWriting, stop := abortUntilWriting(cmd.Context())
 	defer stop()
 
@@ -115,7 +115,7 @@ func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
 		return err
 	}
 	if f.serveGen {
-		return f.runServeGen(beginWriting(), cmd, clients, spec)
+		return f.runServeGen(beginWriting(), cmd, serveGenFiles, spec)
 	}
 
 	t, err := f.generate(cmd, spec)
@@ -241,7 +241,7 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 	return t, withFlagNames(flags, err)
 }
 
-func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, clients []string, spec synth.Spec) error {
+func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, files []string, spec synth.Spec) error {
 	for _, name := range []string{
 		"spec", "set", "rate", "input", "output", "turns", "think-ms", "cached", "images", "image-size",
 	} {
@@ -252,7 +252,7 @@ func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, cli
 		}
 	}
 
-	t, err := servegen.New(clients, uint64(spec.Seed))
+	t, err := servegen.New(files, uint64(spec.Seed))
 	if err != nil {
 		return err
 	}

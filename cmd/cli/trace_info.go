@@ -147,25 +147,25 @@ const barWidth = 40
 const barLabelWidth = 42
 
 // printStats prints a trace's statistics as text.
-func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
-	onlyRequests := s.Agents == nil
+func printStats(w screen.Writer, traceStats *stats.Stats, verbose bool) {
+	onlyRequests := traceStats.Agents == nil
 	taskNoun := human.Task(onlyRequests)
-	turns := s.Turns
+	turns := traceStats.Turns
 	if onlyRequests {
 		turns = nil
 	}
 
-	if s.Characters > 0 {
-		fmt.Fprintf(w, "%d characters of text; --tokenizer DIR counts its tokens\n", s.Characters)
+	if traceStats.Characters > 0 {
+		fmt.Fprintf(w, "%d characters of text; --tokenizer DIR counts its tokens\n", traceStats.Characters)
 	}
-	for _, h := range []distributionRow{{"prompt tokens", s.Input}, {"output tokens", s.Output}} {
+	for _, h := range []distributionRow{{"prompt tokens", traceStats.Input}, {"output tokens", traceStats.Output}} {
 		if h.distribution != nil && verbose {
 			fmt.Fprintf(w, "\n%s\n%s",
 				h.name, h.distribution.Bars(max(1, screen.WidthUpTo(w, barLabelWidth+barWidth)-barLabelWidth)))
 		}
 	}
 
-	if r := s.Rate; r != nil && len(r.PerS) > 1 {
+	if r := traceStats.Rate; r != nil && len(r.PerS) > 1 {
 		fmt.Fprintf(w, "\n%ss per second over the %d windows of %s: mean %.4g, peak %.4g at %s\n",
 			taskNoun, len(r.PerS), human.Bound(r.WindowMs),
 			r.Mean, r.Peak, formatTraceTime(r.PeakAtMs))
@@ -174,18 +174,18 @@ func printStats(w screen.Writer, s *stats.Stats, verbose bool) {
 
 	fmt.Fprintln(w)
 	printDistributions(w, []distributionRow{
-		{"prompt tokens", s.Input},
-		{"output tokens", s.Output},
+		{"prompt tokens", traceStats.Input},
+		{"output tokens", traceStats.Output},
 		{"calls of a task", turns},
-		{"ms between " + taskNoun + "s", s.Gaps},
-		{"images, if any", s.Images},
-		{"their tokens", s.ImageTokens},
-		{"ms of think time", s.Pauses},
-		{"ms of a tool", s.Tool},
-		{"ms of a wait", s.Wait},
+		{"ms between " + taskNoun + "s", traceStats.Gaps},
+		{"images, if any", traceStats.Images},
+		{"their tokens", traceStats.ImageTokens},
+		{"ms of think time", traceStats.Pauses},
+		{"ms of a tool", traceStats.Tool},
+		{"ms of a wait", traceStats.Wait},
 	})
-	if s.Agents != nil && verbose {
-		printAgents(w, s)
+	if traceStats.Agents != nil && verbose {
+		printAgents(w, traceStats)
 	}
 }
 
@@ -209,20 +209,20 @@ var assumptionTexts = map[[2]string]string{
 }
 
 // printAssumptions prints how the reader understood the files.
-func printAssumptions(w io.Writer, c *traceCheck, verbose bool) {
+func printAssumptions(w io.Writer, check *traceCheck, verbose bool) {
 	var times, content []string
-	for _, part := range [][2]string{{"time unit", c.Unit}, {"time 0", c.Origin}} {
+	for _, part := range [][2]string{{"time unit", check.Unit}, {"time 0", check.Origin}} {
 		if part[1] != "" && part[1] != "0" {
 			times = append(times, part[0]+": "+part[1])
 		}
 	}
-	if c.Untimed < c.Tasks {
-		times = append(times, "arrivals span "+human.Duration(c.LastMs-c.FirstMs))
+	if check.Untimed < check.Tasks {
+		times = append(times, "arrivals span "+human.Duration(check.LastMs-check.FirstMs))
 	}
 
 	// Without -v, only the choice that changes the lengths of the prompts is shown.
-	for _, choice := range [][2]string{{"prompts", c.Prompts}, {"ids", c.IDs}, {"ids-cover", c.IDsCover}} {
-		changesLengths := choice[0] == "prompts" && c.Prompts != trace.PromptsWhole
+	for _, choice := range [][2]string{{"prompts", check.Prompts}, {"ids", check.IDs}, {"ids-cover", check.IDsCover}} {
+		changesLengths := choice[0] == "prompts" && check.Prompts != trace.PromptsWhole
 		if text := assumptionTexts[choice]; text != "" && (verbose || changesLengths) {
 			content = append(content, text)
 		}

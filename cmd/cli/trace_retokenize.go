@@ -133,13 +133,13 @@ func (f *retokenizeFlags) run(cmd *cobra.Command, args []string) error {
 // printTokenCounts prints each task's token counts, with dashes for unknown source counts.
 func printTokenCounts(w io.Writer, r *retokenize.Result) error {
 	t := screen.NewTable("task", "calls", "source input", "source output", "target input", "target output", "<")
-	addRow := func(name string, a *retokenize.TaskStats) {
-		row := []any{name, a.Calls, a.SourceInput, a.SourceOutput, a.TargetInput, a.TargetOutput}
-		if a.SourceInput == 0 {
+	addRow := func(name string, stats *retokenize.TaskStats) {
+		row := []any{name, stats.Calls, stats.SourceInput, stats.SourceOutput, stats.TargetInput, stats.TargetOutput}
+		if stats.SourceInput == 0 {
 			row[2], row[3] = "–", "–"
 		}
-		if len(a.Refused) > 0 {
-			first := a.Refused[0]
+		if len(stats.Refused) > 0 {
+			first := stats.Refused[0]
 			row = append(row, fmt.Sprintf("left out: call %s: %s: %s", first.Call, first.Reason, first.Detail))
 		}
 		t.Add(row...)

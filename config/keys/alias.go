@@ -23,7 +23,7 @@ func (r *Reading) canonicalKey(path string) string {
 type keyLocation struct{ key, location string }
 
 // resolveTyped is [Reading.canonicalKey] for a path that the user has typed at a place. Messages will repeat that path.
-func (r *Reading) resolveTyped(path, at string) string {
+func (r *Reading) resolveTyped(path, location string) string {
 	key := r.canonicalKey(path)
 	if key == path {
 		return key
@@ -32,7 +32,7 @@ func (r *Reading) resolveTyped(path, at string) string {
 	if r.typedAliases == nil {
 		r.typedAliases = map[keyLocation]string{}
 	}
-	r.typedAliases[keyLocation{key, at}] = path
+	r.typedAliases[keyLocation{key, location}] = path
 	return key
 }
 

@@ -160,24 +160,24 @@ func (a *Axis) add(location, label string, assignment Assignment) error {
 
 // Axes reads a document that maps each axis to a list of values, or to named variants.
 func (d *Document) Axes() (axes []Axis, err error) {
-	s := &d.source
+	src := &d.source
 	if len(mappingEntries(d.root)) == 0 {
-		return nil, newProblem(s.nodeLocation(d.root), "", usererr.New("the file names no setting to vary").
+		return nil, newProblem(src.nodeLocation(d.root), "", usererr.New("the file names no setting to vary").
 			Remedy("Add a line for each, such as engine.max_num_seqs: [64, 128]"))
 	}
 
 	for _, e := range mappingEntries(d.root) {
-		axis := Axis{Name: keyText(e), At: s.nodeLocation(e.Key)}
-		n, aliasErr := s.followAliases(e.Value)
+		axis := Axis{Name: keyText(e), At: src.nodeLocation(e.Key)}
+		n, aliasErr := src.followAliases(e.Value)
 		switch list, isList := n.(*ast.SequenceNode); {
 		case aliasErr != nil:
 			err = newProblem(axis.At, axis.Name, aliasErr.At(axis.Name))
 		case isMapping(n):
-			err = axis.addVariants(s, n)
+			err = axis.addVariants(src, n)
 		case isList:
-			err = axis.addNodes(s, list.Values...)
+			err = axis.addNodes(src, list.Values...)
 		case n != nil && n.Type() != ast.NullType:
-			err = axis.addNodes(s, n)
+			err = axis.addNodes(src, n)
 		}
 
 		if err == nil && axis.Values == nil {
@@ -192,13 +192,13 @@ func (d *Document) Axes() (axes []Axis, err error) {
 	return axes, nil
 }
 
-func (a *Axis) addNodes(s *valueSource, nodes ...ast.Node) error {
+func (a *Axis) addNodes(src *valueSource, nodes ...ast.Node) error {
 	for _, n := range nodes {
 		label := strings.Join(strings.Fields(n.String()), " ")
 		if text, ok := n.(*ast.StringNode); ok {
 			label = text.Value
 		}
-		if err := a.add(s.nodeLocation(n), label, Assignment{Key: withoutBrackets(a.Name), source: *s, node: n}); err != nil {
+		if err := a.add(src.nodeLocation(n), label, Assignment{Key: withoutBrackets(a.Name), source: *src, node: n}); err != nil {
 			return err
 		}
 	}
@@ -208,29 +208,29 @@ func (a *Axis) addNodes(s *valueSource, nodes ...ast.Node) error {
 // gridWords stand between a key and its values in the grids of other tools.
 var gridWords = strings.Fields("values value choices options list range min max from to start stop step")
 
-func (a *Axis) addVariants(s *valueSource, variants ast.Node) error {
+func (a *Axis) addVariants(src *valueSource, variants ast.Node) error {
 	for _, e := range mappingEntries(variants) {
-		v := Value{Label: keyText(e)}
-		n, _ := s.followAliases(e.Value)
+		variant := Value{Label: keyText(e)}
+		n, _ := src.followAliases(e.Value)
 		if !isMapping(n) {
-			key := joinPath(a.Name, v.Label)
+			key := joinPath(a.Name, variant.Label)
 			variedKey := key
-			if slices.Contains(gridWords, v.Label) && !strings.HasSuffix(a.Name, "scaling") { // which has the keys min and max
+			if slices.Contains(gridWords, variant.Label) && !strings.HasSuffix(a.Name, "scaling") { // which has the keys min and max
 				variedKey = a.Name
 			}
-			return newProblem(s.nodeLocation(e.Key), key,
+			return newProblem(src.nodeLocation(e.Key), key,
 				typeMismatch(n, "a variant with keys and values").ForSetting(key).
 					Remedy("To vary a key, write its path and its values on one line, as in %s: [A, B]", variedKey))
 		}
 
 		for _, entry := range mappingEntries(n) {
-			v.Set = append(v.Set, Assignment{
+			variant.Set = append(variant.Set, Assignment{
 				Key:    withoutBrackets(keyText(entry)),
-				source: *s,
+				source: *src,
 				node:   entry.Value,
 			})
 		}
-		a.Values = append(a.Values, v)
+		a.Values = append(a.Values, variant)
 	}
 	return nil
 }

@@ -17,9 +17,9 @@ import (
 
 // bind assigns a YAML node to v. A mismatch is recorded as a problem and leaves v unchanged. A nil
 // node is null.
-func (r *Reading) bind(s valueSource, n ast.Node, v reflect.Value, path string) {
-	origin := s.origin(n)
-	n, err := s.followAliases(n)
+func (r *Reading) bind(src valueSource, n ast.Node, v reflect.Value, path string) {
+	origin := src.origin(n)
+	n, err := src.followAliases(n)
 	if err != nil {
 		r.addProblem(origin, path, err)
 		return
@@ -27,7 +27,7 @@ func (r *Reading) bind(s valueSource, n ast.Node, v reflect.Value, path string) 
 
 	isNull := n == nil || n.Type() == ast.NullType
 	isSection := v.Kind() == reflect.Struct && keywordOf(v.Type()) == ""
-	if isNull && isSection && s.kind != File && r.Mentions(path) {
+	if isNull && isSection && src.kind != File && r.Mentions(path) {
 		r.addProblem(origin, path, usererr.New("%s is a section, which cannot be cleared as a whole", usererr.This).
 			Remedy("Set or remove its keys one by one."))
 		return
@@ -37,10 +37,10 @@ func (r *Reading) bind(s valueSource, n ast.Node, v reflect.Value, path string) 
 	r.recordOrigin(path, origin, isMapping(n) || !hasParts(v.Type()))
 	switch {
 	case keywordOf(v.Type()) != "":
-		r.bindListOrWord(s, n, v.Addr().Interface().(setting.ListOrWord), path)
+		r.bindListOrWord(src, n, v.Addr().Interface().(setting.ListOrWord), path)
 	case v.Kind() == reflect.Struct:
 		if !isNull { // an empty section changes nothing
-			r.bindSection(s, n, v, path)
+			r.bindSection(src, n, v, path)
 		}
 	case v.Kind() == reflect.Interface:
 		if !isNull {
@@ -49,11 +49,11 @@ func (r *Reading) bind(s valueSource, n ast.Node, v reflect.Value, path string) 
 	case v.Kind() == reflect.Pointer && isNull:
 		v.SetZero()
 	case v.Kind() == reflect.Pointer:
-		r.bindOptional(s, n, v, path)
+		r.bindOptional(src, n, v, path)
 	case v.Kind() == reflect.Slice && isNull:
 		v.SetZero()
 	case v.Kind() == reflect.Slice:
-		r.bindList(s, n, v, path)
+		r.bindList(src, n, v, path)
 	case v.Kind() == reflect.Float64 && setting.UnitOf(path) != nil:
 		unit := setting.UnitOf(path)
 		if !setScalar(n, v) && !setWithUnit(n, v, unit) {
@@ -108,20 +108,20 @@ func undeclaredKeyError(section string) *usererr.Error {
 }
 
 // bindListOrWord sets a [setting.ListOrWord].
-func (r *Reading) bindListOrWord(s valueSource, n ast.Node, v setting.ListOrWord, path string) {
+func (r *Reading) bindListOrWord(src valueSource, n ast.Node, v setting.ListOrWord, path string) {
 	list, word, isWord := v.Alternatives()
 	text, isText := textOf(n)
 	*list, *isWord = nil, text == word
 	switch {
 	case !isText:
-		r.bind(s, n, reflect.ValueOf(list).Elem(), path)
+		r.bind(src, n, reflect.ValueOf(list).Elem(), path)
 	case text != word:
-		r.addProblem(s.origin(n), path, typeMismatch(n, "a list of numbers or "+word))
+		r.addProblem(src.origin(n), path, typeMismatch(n, "a list of numbers or "+word))
 	}
 }
 
 // bindOptional sets a nullable value.
-func (r *Reading) bindOptional(s valueSource, n ast.Node, v reflect.Value, path string) {
+func (r *Reading) bindOptional(src valueSource, n ast.Node, v reflect.Value, path string) {
 	target := v
 	if v.IsNil() || !isSection(v.Type()) {
 		target = reflect.New(v.Type().Elem())
@@ -129,45 +129,45 @@ func (r *Reading) bindOptional(s valueSource, n ast.Node, v reflect.Value, path 
 
 	// A section keeps its valid keys despite a problem, but any other value stays as it was.
 	problemsBefore := len(r.problems)
-	r.bind(s, n, target.Elem(), path)
+	r.bind(src, n, target.Elem(), path)
 	if len(r.problems) == problemsBefore || isSection(v.Type()) {
 		v.Set(target)
 	}
 }
 
 // bindSection applies a mapping to a struct.
-func (r *Reading) bindSection(s valueSource, n ast.Node, v reflect.Value, path string) {
+func (r *Reading) bindSection(src valueSource, n ast.Node, v reflect.Value, path string) {
 	if !isMapping(n) {
-		r.addProblem(s.origin(n), path, sectionMismatch(n, v, path))
+		r.addProblem(src.origin(n), path, sectionMismatch(n, v, path))
 		return
 	}
 
 	// Nested sections share this map, so that an alias in another section also counts as a duplicate.
-	if s.seenKeys == nil {
-		s.seenKeys = map[string]keyLocation{}
+	if src.seenKeys == nil {
+		src.seenKeys = map[string]keyLocation{}
 	}
 	for _, e := range mappingEntries(n) {
-		key, location := keyText(e), s.nodeLocation(e.Key)
-		canonicalPath := r.resolveTyped(joinPath(path, key), s.nodeLocation(e.Value))
-		if first, twice := s.seenKeys[canonicalPath]; twice {
+		key, location := keyText(e), src.nodeLocation(e.Key)
+		canonicalPath := r.resolveTyped(joinPath(path, key), src.nodeLocation(e.Value))
+		if first, twice := src.seenKeys[canonicalPath]; twice {
 			r.addProblem(
-				s.origin(e.Key),
+				src.origin(e.Key),
 				joinPath(path, key),
 				duplicateKeyError(joinPath(path, key), first),
 			)
 			continue
 		}
-		s.seenKeys[canonicalPath] = keyLocation{joinPath(path, key), location}
+		src.seenKeys[canonicalPath] = keyLocation{joinPath(path, key), location}
 
 		field, ok := findField(v, strings.TrimPrefix(canonicalPath, joinPath(path, "")))
 		if !ok && canonicalPath != joinPath(path, key) { // an alias of a key in another section
-			field, ok = r.fieldToSet(s, canonicalPath)
+			field, ok = r.fieldToSet(src, canonicalPath)
 		}
 		if !ok {
-			r.addUnknownKey(s.origin(e.Key), v, path, key)
+			r.addUnknownKey(src.origin(e.Key), v, path, key)
 			continue
 		}
-		r.bind(s, e.Value, field, canonicalPath)
+		r.bind(src, e.Value, field, canonicalPath)
 	}
 }
 
@@ -214,16 +214,16 @@ func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Er
 }
 
 // bindList replaces a list. A lone value is a list of one.
-func (r *Reading) bindList(s valueSource, n ast.Node, v reflect.Value, path string) {
+func (r *Reading) bindList(src valueSource, n ast.Node, v reflect.Value, path string) {
 	items := []ast.Node{n}
-	if q, ok := n.(*ast.SequenceNode); ok {
-		items = q.Values
+	if sequence, ok := n.(*ast.SequenceNode); ok {
+		items = sequence.Values
 	}
 
 	list := reflect.MakeSlice(v.Type(), len(items), len(items))
 	problemsBefore := len(r.problems)
 	for i, item := range items {
-		r.bind(s, item, list.Index(i), joinPath(path, strconv.Itoa(i)))
+		r.bind(src, item, list.Index(i), joinPath(path, strconv.Itoa(i)))
 	}
 	if len(r.problems) == problemsBefore {
 		v.Set(list)

@@ -30,7 +30,7 @@ type Document struct {
 // go.yaml.in/yaml are only a text with a line. Package manifest needs that other library, to read files
 // as Kubernetes does and to edit them at exact columns, so neither can do both jobs.
 func Parse(name string, text []byte) (*Document, error) {
-	d := &Document{source: valueSource{name: name, dir: input.Dir(name), kind: File}}
+	doc := &Document{source: valueSource{name: name, dir: input.Dir(name), kind: File}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
 	if !utf8.Valid(text) {
 		return nil, newProblem(name, "",
@@ -40,19 +40,19 @@ func Parse(name string, text []byte) (*Document, error) {
 	text = textfile.RepairYAML(text)
 	file, err := parseYAML(text)
 	if err != nil {
-		return nil, d.source.fileSyntaxProblem(text, err)
+		return nil, doc.source.fileSyntaxProblem(text, err)
 	}
 	if begin := secondDocument(file.Docs); begin != nil {
-		return nil, newProblem(d.source.tokenLocation(begin), "",
+		return nil, newProblem(doc.source.tokenLocation(begin), "",
 			usererr.New("a second YAML document begins here, but a configuration has only one").
 				Remedy("Remove the line with ---, or move the second document to a file of its own."))
 	}
 
 	if len(file.Docs) > 0 && file.Docs[0].Body != nil {
-		d.root = file.Docs[0].Body
-		d.source.anchors = collectAnchors(d.root)
+		doc.root = file.Docs[0].Body
+		doc.source.anchors = collectAnchors(doc.root)
 	}
-	return d, nil
+	return doc, nil
 }
 
 // secondDocument returns the start of a non-empty document after the first, or nil.

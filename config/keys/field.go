@@ -169,7 +169,7 @@ func walk(v reflect.Value, path string) []Key {
 			return
 		}
 
-		k := Key{
+		key := Key{
 			Path:    joinPath(path, f.key),
 			Doc:     f.doc(),
 			Tag:     f.tag,
@@ -181,15 +181,15 @@ func walk(v reflect.Value, path string) []Key {
 		switch {
 		case f.likePath != "":
 		case isList(f.typ):
-			k.Keys = walk(reflect.Zero(derefType(f.typ).Elem()), k.Path+"[]")
+			key.Keys = walk(reflect.Zero(derefType(f.typ).Elem()), key.Path+"[]")
 		case isSection(v.Type()):
 			inner := v
 			if v.Kind() == reflect.Pointer && v.IsNil() {
 				inner = reflect.Zero(derefType(f.typ))
 			}
-			k.Keys = walk(inner, k.Path)
+			key.Keys = walk(inner, key.Path)
 		}
-		keys = append(keys, k)
+		keys = append(keys, key)
 	})
 	return keys
 }

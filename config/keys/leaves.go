@@ -37,9 +37,9 @@ func (r *Reading) Leaves() (leaves []Leaf) {
 }
 
 var (
-	// plainText matches JSON strings that need no quotes in YAML, unless they are otherType.
-	plainText = regexp.MustCompile(`^"[A-Za-z][\w./-]*"$`)
-	otherType = regexp.MustCompile(`(?i)^"(null|true|false|yes|no|on|off|y|n)"$`)
+	// plainText matches JSON strings that need no quotes in YAML, unless they are yamlKeyword.
+	plainText   = regexp.MustCompile(`^"[A-Za-z][\w./-]*"$`)
+	yamlKeyword = regexp.MustCompile(`(?i)^"(null|true|false|yes|no|on|off|y|n)"$`)
 )
 
 // Format returns the YAML document that sets the leaves, which must be in the order of [Reading.Leaves].
@@ -66,7 +66,7 @@ func Format(leaves []Leaf) []byte {
 		}
 
 		value := string(leaf.Value)
-		if plainText.MatchString(value) && !otherType.MatchString(value) {
+		if plainText.MatchString(value) && !yamlKeyword.MatchString(value) {
 			value = strings.Trim(value, `"`)
 		}
 		b.WriteString(" " + value)

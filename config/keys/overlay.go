@@ -10,7 +10,7 @@ import (
 // Inherit copies each key that is not set under path from common to own. Both must point to structs
 // of the same type. With argumentsWin, a command-line value under commonPath also overrides a file's
 // value under path.
-func (r *Reading) Inherit(path, commonPath string, own, common any, argumentsWin bool) {
+func (r *Reading) Inherit(path, commonPath string, target, common any, argumentsWin bool) {
 	keeps := func(key string) bool {
 		o, written := r.Written(path + key)
 		if c, ok := r.Written(commonPath + key); argumentsWin && ok && c.overridesFile() {
@@ -18,7 +18,7 @@ func (r *Reading) Inherit(path, commonPath string, own, common any, argumentsWin
 		}
 		return written
 	}
-	inherit("", reflect.ValueOf(own), reflect.ValueOf(common), keeps)
+	inherit("", reflect.ValueOf(target), reflect.ValueOf(common), keeps)
 }
 
 func inherit(key string, target, common reflect.Value, keeps func(key string) bool) {

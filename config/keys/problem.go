@@ -24,12 +24,12 @@ type Problem struct {
 func (p *Problem) Unwrap() error { return p.cause }
 
 // newProblem returns the problem whose message stands after a place, which may be "".
-func newProblem(at, key string, message *usererr.Error) *Problem {
+func newProblem(location, key string, message *usererr.Error) *Problem {
 	return &Problem{
-		At:      at,
+		At:      location,
 		Key:     key,
 		Text:    message.Error(),
-		message: usererr.New("%w", message).At(at),
+		message: usererr.New("%w", message).At(location),
 	}
 }
 

@@ -55,13 +55,13 @@ const (
 
 // Read starts decoding into a struct that holds its defaults. planned, which may be nil, identifies
 // reserved keys that are not implemented.
-func Read(into any, planned func(path string) bool) *Reading {
-	if planned == nil {
-		planned = func(string) bool { return false }
+func Read(into any, isReserved func(path string) bool) *Reading {
+	if isReserved == nil {
+		isReserved = func(string) bool { return false }
 	}
 	return &Reading{
 		settings:     reflect.ValueOf(into).Elem(),
-		isReserved:   planned,
+		isReserved:   isReserved,
 		originsByKey: map[string]Origin{},
 	}
 }

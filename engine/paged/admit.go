@@ -215,8 +215,8 @@ func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int3
 	return newBlocks
 }
 
-// startRunning admits a request and schedules n tokens after its cached ones. Its blocks are allocated.
-func (r *Rank) startRunning(slot int32, cached, n int32, st *stepState, fx *engine.Effects) {
+// startRunning admits a request and schedules chunkLen tokens after its cached ones. Its blocks are allocated.
+func (r *Rank) startRunning(slot int32, cached, chunkLen int32, st *stepState, fx *engine.Effects) {
 	req := r.requests[slot]
 	r.appendRunning(slot)
 	r.handoffs.leaveSharedQueue(req)
@@ -235,13 +235,13 @@ func (r *Rank) startRunning(slot int32, cached, n int32, st *stepState, fx *engi
 	req.state = statePartial
 	req.numComputed = cached
 	req.admittedBefore = true
-	r.batch.scheduleChunk(slot, n, st)
-	st.budgetLeft -= n
+	r.batch.scheduleChunk(slot, chunkLen, st)
+	st.budgetLeft -= chunkLen
 }
 
 // firstChunkLen returns how many tokens a request gets after its cached ones. It returns false if
 // the request cannot be admitted in this step.
-func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (n int32, ok bool) {
+func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (chunkLen int32, ok bool) {
 	uncached := req.numTokens() - cached
 
 	// Even a pass without prefills may admit a request with one token left, which counts as a decode.
@@ -257,9 +257,9 @@ func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (n int32
 		}
 	}
 
-	n = st.capChunk(uncached)
+	chunkLen = st.capChunk(uncached)
 	if !r.chunkedPrefill { // without chunked prefill, the request must fit the budget in one piece
-		mustFit := n
+		mustFit := chunkLen
 		if !r.budgetCoversRecompute { // AISimulate tests only the prompt; vLLM also the output that is recomputed
 			mustFit = req.promptLen - cached
 		}
@@ -268,8 +268,8 @@ func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (n int32
 		}
 	}
 
-	n = r.kv.alignChunk(req, cached, min(n, st.budgetLeft)) // a chunk may have to end where a Mamba state is cached
-	return n, n > 0 || uncached == 0
+	chunkLen = r.kv.alignChunk(req, cached, min(chunkLen, st.budgetLeft)) // a chunk may have to end where a Mamba state is cached
+	return chunkLen, chunkLen > 0 || uncached == 0
 }
 
 // admitReceived tries to admit a received prompt, whose blocks are already allocated.
@@ -281,15 +281,15 @@ func (r *Rank) admitReceived(slot int32, st *stepState, fx *engine.Effects) bool
 		cached--
 	}
 
-	n, ok := r.firstChunkLen(req, cached, st)
+	chunkLen, ok := r.firstChunkLen(req, cached, st)
 	r.waiting.headBlocked = false
 	if !ok {
 		return false
 	}
 
 	r.removeRow(&r.handoffs.received, req.row)
-	r.startRunning(slot, cached, n, st, fx)
-	return n > 0 || st.budgetLeft > 0
+	r.startRunning(slot, cached, chunkLen, st, fx)
+	return chunkLen > 0 || st.budgetLeft > 0
 }
 
 // beginLoad starts to load the blocks after the pool's hit, up to endBlock, from a lower tier. Under every rule set,
@@ -317,13 +317,13 @@ func (r *Rank) beginLoad(slot int32, hit cacheHit, endBlock int32, st *stepState
 func (r *Rank) admitLoaded(st *stepState, fx *engine.Effects) bool {
 	slot := r.tierLoads.ready[0]
 	req := r.requests[slot]
-	n, ok := r.firstChunkLen(req, req.numComputed, st)
+	chunkLen, ok := r.firstChunkLen(req, req.numComputed, st)
 	if !ok {
 		r.waiting.headBlocked = false
 		return false
 	}
 
-	newBlocks := r.kv.blocksToAllocate(req, req.numComputed, n)
+	newBlocks := r.kv.blocksToAllocate(req, req.numComputed, chunkLen)
 	if r.requiredBlocks(req, req.numComputed, req.reservedBlocks, newBlocks, r.reserveFullISL) >
 		r.kv.availableBlocks() {
 		// The shortage lasts if the demand is for all known tokens, and running requests return no blocks.
@@ -332,7 +332,7 @@ func (r *Rank) admitLoaded(st *stepState, fx *engine.Effects) bool {
 	}
 
 	r.tierLoads.remove(slot)
-	r.kv.allocateSlots(req, req.numComputed, n)
-	r.startRunning(slot, req.numComputed, n, st, fx)
+	r.kv.allocateSlots(req, req.numComputed, chunkLen)
+	r.startRunning(slot, req.numComputed, chunkLen, st, fx)
 	return true
 }

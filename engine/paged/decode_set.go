@@ -30,8 +30,8 @@ type passEntry struct {
 	slot         int32
 }
 
-func (e passEntry) before(b passEntry) bool {
-	return e.pass < b.pass || (e.pass == b.pass && e.runningOrder < b.runningOrder)
+func (e passEntry) before(other passEntry) bool {
+	return e.pass < other.pass || (e.pass == other.pass && e.runningOrder < other.runningOrder)
 }
 
 // refersTo reports whether req, the request in the entry's slot, still decodes in the admission for which the entry was
@@ -41,7 +41,7 @@ func (e passEntry) refersTo(req *request) bool {
 }
 
 // originPass returns the pass at which a member's length would have been 0. Its length in pass p is p − originPass.
-func (q *request) originPass() int { return q.joinPass - int(q.numTokens()) }
+func (req *request) originPass() int { return req.joinPass - int(req.numTokens()) }
 
 // pushOrigin pushes a new member onto byOrigin, and compacts the heap if it is mostly stale.
 func (d *decodeSet) pushOrigin(slot int32) {

@@ -40,7 +40,7 @@ func newKVManager(s *engine.Settings, r rules, requests *requestTable) *kvManage
 		pool:         kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching),
 	}
 	m.hasher = blockHasher{blockSize: r.blockSize, hashesNextToken: r.hashesNextToken}
-	m.events = blockEventLog{pool: m.pool, passes: requests, blockSize: r.blockSize, caching: r.prefixCaching}
+	m.events = blockEventLog{pool: m.pool, passes: requests, blockSize: r.blockSize, prefixCaching: r.prefixCaching}
 
 	if s.Layout.Grouped() {
 		m.kvCoordinator = &hybridCoordinator{

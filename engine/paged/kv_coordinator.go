@@ -32,11 +32,11 @@ type blockDemand interface {
 	blocksToAllocate(req *request, computed, n int32) int32
 	// fullSequenceDemand returns how many more blocks a request with the given computed tokens and blocks must be
 	// able to get for all its known tokens.
-	fullSequenceDemand(req *request, computed, owned int32) int32
+	fullSequenceDemand(req *request, computed, heldBlocks int32) int32
 	// peakBlocks returns how many blocks a request of the given length can hold at once.
 	peakBlocks(tokens int32) int32
 	// decodingBlocks returns how many blocks a decoding request holds when so many tokens are computed.
-	decodingBlocks(prompt, tokens int) int
+	decodingBlocks(promptLen, computed int) int
 	// blocksToReceive returns how many blocks a request holds after blockAllocation.reserve with the same positions.
 	blocksToReceive(from, to int32) int32
 	// steadyGrowth bounds the growth of a decoding request: within so many tokens, it takes at most so many blocks.
@@ -87,10 +87,10 @@ type decodeAllocation interface {
 	decodeDemand() int32
 	// allocateForAll gives all decoding requests the blocks for their next token, and each request partials[i] those
 	// for wants[i] tokens. It calls compute for each of the latter. need is the total number of blocks.
-	allocateForAll(need int32, partials, wants []int32, compute func(slot, n int32))
+	allocateForAll(need int32, partials, chunkLens []int32, schedule func(slot, n int32))
 	// allocateRound gives the outcomes' requests the blocks for n more tokens each, in one allocation. took says
 	// whether any block was needed. If ok is false, nothing was done and the caller must allocate for each request.
-	allocateRound(list []passOutcome, n int32) (took, ok bool)
+	allocateRound(outcomes []passOutcome, n int32) (tookBlocks, ok bool)
 	// allocateStretch allocates the blocks of the next n passes, which only decode. members is the decode set's size.
 	allocateStretch(n, members int)
 	// passesBeforeShortage counts upcoming passes, up to limit, for which enough blocks are sure to be available.

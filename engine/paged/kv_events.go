@@ -10,10 +10,10 @@ import (
 // blockEventLog holds the KV cache events that have not been reported yet. The pool caches a block when its pass is
 // scheduled, but routers and lower tiers may learn of it only once that pass has completed.
 type blockEventLog struct {
-	pool      *kvcache.Pool
-	passes    *requestTable // only its counts of passes are read
-	blockSize int32
-	caching   bool
+	pool          *kvcache.Pool
+	passes        *requestTable // only its counts of passes are read
+	blockSize     int32
+	prefixCaching bool
 
 	enabled       bool                // there are tiers below the pool
 	pendingStores []engine.BlockEvent // computed by in-flight passes
@@ -53,7 +53,7 @@ func (m *kvManager) flushEvents(fx *engine.Effects) {
 
 // queueEvent queues a Stored or Resumable event until the pass completes.
 func (l *blockEventLog) queueEvent(kind engine.BlockKind, req *request, from, to int32, pass int) {
-	if l.enabled && l.caching && from < to {
+	if l.enabled && l.prefixCaching && from < to {
 		l.pendingStores = append(l.pendingStores, engine.BlockEvent{
 			Kind:   kind,
 			Words:  req.lease.Words,

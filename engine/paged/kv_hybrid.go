@@ -67,9 +67,11 @@ func (h *hybridCoordinator) beginStep() {
 func (h *hybridCoordinator) endStep()        { h.groups.End() }
 func (h *hybridCoordinator) watchEvictions() { h.groups.Watch(h.events.recordEviction) }
 
-func (*hybridCoordinator) onlyGrows() bool                                    { return false }
-func (*hybridCoordinator) shareCachedBlocks(*request, int32)                  {}
-func (*hybridCoordinator) allocateRound([]passOutcome, int32) (took, ok bool) { return false, false }
+func (*hybridCoordinator) onlyGrows() bool                   { return false }
+func (*hybridCoordinator) shareCachedBlocks(*request, int32) {}
+func (*hybridCoordinator) allocateRound([]passOutcome, int32) (tookBlocks, ok bool) {
+	return false, false
+}
 
 // tablesOf returns the tables of a request, which it opens at the first call.
 func (h *hybridCoordinator) tablesOf(req *request) *kvcache.Table {
@@ -100,9 +102,9 @@ func (h *hybridCoordinator) forgetRequest(req *request) {
 	}
 }
 
-func toCacheHit(p kvcache.GroupHit) cacheHit {
-	hit := kvcache.Hit{Blocks: p.Blocks, Idle: p.Idle, Growing: p.Growing}
-	return cacheHit{Hit: hit, tokens: int32(p.Tokens), looseBlocks: p.Loose, statePending: p.Fresh}
+func toCacheHit(groupHit kvcache.GroupHit) cacheHit {
+	hit := kvcache.Hit{Blocks: groupHit.Blocks, Idle: groupHit.Idle, Growing: groupHit.Growing}
+	return cacheHit{Hit: hit, tokens: int32(groupHit.Tokens), looseBlocks: groupHit.Loose, statePending: groupHit.Fresh}
 }
 
 func (h *hybridCoordinator) longestHit(req *request, limit int32) (cacheHit, int32) {
@@ -129,11 +131,11 @@ func (h *hybridCoordinator) residentTokens(hashes []uint64, limit int) int {
 }
 
 // kvChunk describes n tokens of a request after the computed ones.
-func (q *request) kvChunk(computed, n int32) kvcache.Chunk {
+func (req *request) kvChunk(computed, n int32) kvcache.Chunk {
 	return kvcache.Chunk{
 		Start: int(computed),
 		End:   int(computed) + int(n),
-		Last:  int(max(q.promptLen, q.numTokens()-1)),
+		Last:  int(max(req.promptLen, req.numTokens()-1)),
 	}
 }
 
@@ -152,8 +154,8 @@ func (h *hybridCoordinator) peakBlocks(tokens int32) int32 {
 	return int32(min(h.groups.Most(int(tokens)), math.MaxInt32))
 }
 
-func (h *hybridCoordinator) decodingBlocks(prompt, tokens int) int {
-	return h.groups.Decoding(prompt, tokens)
+func (h *hybridCoordinator) decodingBlocks(promptLen, computed int) int {
+	return h.groups.Decoding(promptLen, computed)
 }
 func (h *hybridCoordinator) steadyGrowth() (tokens, blocks int) { return h.groups.Steady() }
 
@@ -189,12 +191,12 @@ func (h *hybridCoordinator) alignChunk(req *request, computed, n int32) int32 {
 
 // completedTokens returns how many tokens of a request are computed at the start of pass p and not in flight. Passes
 // from passesDone on are in flight.
-func (q *request) completedTokens(p, passesDone int) int {
-	n := int(q.computedAt(p))
-	if q.state == stateDecoding { // one token in each of its decode passes in flight
-		n -= p - max(q.joinPass, passesDone)
+func (req *request) completedTokens(p, passesDone int) int {
+	n := int(req.computedAt(p))
+	if req.state == stateDecoding { // one token in each of its decode passes in flight
+		n -= p - max(req.joinPass, passesDone)
 	}
-	for _, f := range q.tables.inFlight {
+	for _, f := range req.tables.inFlight {
 		if f.pass >= passesDone {
 			n -= int(f.tokens)
 		}

@@ -86,16 +86,16 @@ func (h *hybridCoordinator) decodeBefore(order int) {
 	}
 }
 
-func (h *hybridCoordinator) allocateForAll(_ int32, partials, wants []int32, compute func(slot, n int32)) {
-	for i, want := range wants {
-		if want == 0 {
+func (h *hybridCoordinator) allocateForAll(_ int32, partials, chunkLens []int32, schedule func(slot, n int32)) {
+	for i, chunkLen := range chunkLens {
+		if chunkLen == 0 {
 			continue
 		}
 		req := h.requests[partials[i]]
 		h.decodeBefore(req.runningOrder)
 		h.removeSkippedBlocks(req)
-		h.allocateSlots(req, req.numComputed, want)
-		compute(partials[i], want)
+		h.allocateSlots(req, req.numComputed, chunkLen)
+		schedule(partials[i], chunkLen)
 	}
 	h.decodeBefore(afterAllRunning)
 }

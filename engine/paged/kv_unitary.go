@@ -50,12 +50,12 @@ func (u *unitaryCoordinator) blocksToAllocate(req *request, computed, n int32) i
 	return u.heldBlocks(req, u.withLookahead(computed+n)) - u.heldBlocks(req, computed)
 }
 
-func (u *unitaryCoordinator) fullSequenceDemand(req *request, _, owned int32) int32 {
-	return u.blocksFor(req.numTokens()) - owned
+func (u *unitaryCoordinator) fullSequenceDemand(req *request, _, heldBlocks int32) int32 {
+	return u.blocksFor(req.numTokens()) - heldBlocks
 }
 
-func (u *unitaryCoordinator) decodingBlocks(_, tokens int) int {
-	return int(u.blocksFor(u.withLookahead(int32(tokens))))
+func (u *unitaryCoordinator) decodingBlocks(_, computed int) int {
+	return int(u.blocksFor(u.withLookahead(int32(computed))))
 }
 
 func (u *unitaryCoordinator) startRequest(req *request) {
@@ -73,7 +73,7 @@ func (u *unitaryCoordinator) allocateSlots(req *request, computed, n int32) {
 	u.pool.Grow(u.blocksToAllocate(req, computed, n))
 }
 
-func (u *unitaryCoordinator) allocateRound(outcomes []passOutcome, n int32) (took, ok bool) {
+func (u *unitaryCoordinator) allocateRound(outcomes []passOutcome, n int32) (tookBlocks, ok bool) {
 	need := int32(0)
 	for i := range outcomes {
 		if req := u.requests[outcomes[i].slot]; u.outgrowsReserved(req, n) {

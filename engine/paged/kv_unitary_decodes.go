@@ -13,11 +13,11 @@ func (u *unitaryCoordinator) decodeDemand() int32 {
 	return u.demandByPass[u.nextPass%len(u.demandByPass)]
 }
 
-func (u *unitaryCoordinator) allocateForAll(need int32, partials, wants []int32, compute func(slot, n int32)) {
+func (u *unitaryCoordinator) allocateForAll(need int32, partials, chunkLens []int32, schedule func(slot, n int32)) {
 	u.pool.Grow(need)
-	for i, want := range wants {
-		if want != 0 {
-			compute(partials[i], want)
+	for i, chunkLen := range chunkLens {
+		if chunkLen != 0 {
+			schedule(partials[i], chunkLen)
 		}
 	}
 }

@@ -23,63 +23,63 @@ type fcfsQueue struct {
 	count     int
 }
 
-func (a *fcfsQueue) len() int { return a.count }
+func (q *fcfsQueue) len() int { return q.count }
 
-func (a *fcfsQueue) head() int32 { return a.ring[a.headIndex] }
+func (q *fcfsQueue) head() int32 { return q.ring[q.headIndex] }
 
 // entryAt returns a pointer to the i-th entry.
-func (a *fcfsQueue) entryAt(i int) *int32 {
-	return &a.ring[(a.headIndex+i)&(len(a.ring)-1)]
+func (q *fcfsQueue) entryAt(i int) *int32 {
+	return &q.ring[(q.headIndex+i)&(len(q.ring)-1)]
 }
 
-func (a *fcfsQueue) push(slot int32) {
-	a.grow()
-	a.ring[(a.headIndex+a.count)&(len(a.ring)-1)] = slot
-	a.count++
+func (q *fcfsQueue) push(slot int32) {
+	q.grow()
+	q.ring[(q.headIndex+q.count)&(len(q.ring)-1)] = slot
+	q.count++
 }
 
-func (a *fcfsQueue) restore(slot int32) {
-	a.grow()
-	a.headIndex = (a.headIndex - 1) & (len(a.ring) - 1)
-	a.ring[a.headIndex] = slot
-	a.count++
+func (q *fcfsQueue) restore(slot int32) {
+	q.grow()
+	q.headIndex = (q.headIndex - 1) & (len(q.ring) - 1)
+	q.ring[q.headIndex] = slot
+	q.count++
 }
 
-func (a *fcfsQueue) pop() int32 {
-	slot := a.ring[a.headIndex]
-	a.headIndex = (a.headIndex + 1) & (len(a.ring) - 1)
-	a.count--
+func (q *fcfsQueue) pop() int32 {
+	slot := q.ring[q.headIndex]
+	q.headIndex = (q.headIndex + 1) & (len(q.ring) - 1)
+	q.count--
 	return slot
 }
 
 // remove shifts the entries before slot, because slot is usually near the front.
-func (a *fcfsQueue) remove(slot int32) {
-	mask := len(a.ring) - 1
-	for i := range a.count {
-		if a.ring[(a.headIndex+i)&mask] != slot {
+func (q *fcfsQueue) remove(slot int32) {
+	mask := len(q.ring) - 1
+	for i := range q.count {
+		if q.ring[(q.headIndex+i)&mask] != slot {
 			continue
 		}
 		for ; i > 0; i-- {
-			a.ring[(a.headIndex+i)&mask] = a.ring[(a.headIndex+i-1)&mask]
+			q.ring[(q.headIndex+i)&mask] = q.ring[(q.headIndex+i-1)&mask]
 		}
-		a.pop()
+		q.pop()
 		return
 	}
 	panic("paged: request is not in the waiting queue")
 }
 
 // grow makes room for one more entry.
-func (a *fcfsQueue) grow() {
-	if a.count < len(a.ring) {
+func (q *fcfsQueue) grow() {
+	if q.count < len(q.ring) {
 		return
 	}
 
-	bigger := make([]int32, max(16, 2*len(a.ring)))
-	for i := range a.count {
-		bigger[i] = *a.entryAt(i)
+	bigger := make([]int32, max(16, 2*len(q.ring)))
+	for i := range q.count {
+		bigger[i] = *q.entryAt(i)
 	}
-	a.ring = bigger
-	a.headIndex = 0
+	q.ring = bigger
+	q.headIndex = 0
 }
 
 // priorityQueue is a min-heap of new and preempted requests, ordered by (priority, arrival, id as text).
@@ -94,13 +94,13 @@ type priorityEntry struct {
 	queue *priorityQueue
 }
 
-func (e priorityEntry) Before(b priorityEntry) bool { return e.queue.less(e.slot, b.slot) }
+func (e priorityEntry) Before(other priorityEntry) bool { return e.queue.less(e.slot, other.slot) }
 
-func (p *priorityQueue) len() int           { return len(p.heap) }
-func (p *priorityQueue) head() int32        { return p.heap[0].slot }
-func (p *priorityQueue) push(slot int32)    { p.heap.Push(priorityEntry{slot, p}) }
-func (p *priorityQueue) restore(slot int32) { p.push(slot) }
-func (p *priorityQueue) pop() int32         { return p.heap.Pop().slot }
-func (p *priorityQueue) remove(slot int32) {
-	p.heap.Remove(slices.Index(p.heap, priorityEntry{slot, p}))
+func (q *priorityQueue) len() int           { return len(q.heap) }
+func (q *priorityQueue) head() int32        { return q.heap[0].slot }
+func (q *priorityQueue) push(slot int32)    { q.heap.Push(priorityEntry{slot, q}) }
+func (q *priorityQueue) restore(slot int32) { q.push(slot) }
+func (q *priorityQueue) pop() int32         { return q.heap.Pop().slot }
+func (q *priorityQueue) remove(slot int32) {
+	q.heap.Remove(slices.Index(q.heap, priorityEntry{slot, q}))
 }

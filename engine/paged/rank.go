@@ -21,8 +21,8 @@ type Rank struct {
 	tierLoads
 	handoffs
 	rounds roundState
-	// computeInStep is batch.scheduleChunk for the current step. It is made once, so that a pass allocates no closure.
-	computeInStep func(slot, n int32)
+	// scheduleInStep is batch.scheduleChunk for the current step. It is made once, so that a pass allocates no closure.
+	scheduleInStep func(slot, n int32)
 
 	prefillInterval int // prefill_schedule_interval, the prefill cadence; 1: off
 	numWalks        int // times that the running requests were served one by one
@@ -58,7 +58,7 @@ func New(s *engine.Settings) *Rank {
 		kv:           r.kv,
 		decodeSet:    decodeSet{table: &r.requestTable},
 	}
-	r.computeInStep = func(slot, n int32) { r.batch.scheduleChunk(slot, n, &r.step) }
+	r.scheduleInStep = func(slot, n int32) { r.batch.scheduleChunk(slot, n, &r.step) }
 	r.tierLoads = tierLoads{
 		rules:        &r.rules,
 		requestTable: &r.requestTable,

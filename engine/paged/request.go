@@ -76,37 +76,39 @@ type request struct {
 }
 
 // outputsAt returns the number of outputs at the start of pass p.
-func (q *request) outputsAt(p int) int32 {
-	if q.state == stateDecoding {
-		return q.numOutputs + int32(p-q.joinPass)
+func (req *request) outputsAt(p int) int32 {
+	if req.state == stateDecoding {
+		return req.numOutputs + int32(p-req.joinPass)
 	}
-	return q.numOutputs
+	return req.numOutputs
 }
 
 // computedAt returns the number of computed tokens at the start of pass p.
-func (q *request) computedAt(p int) int32 {
-	if q.state == stateDecoding {
-		return q.numComputed + int32(p-q.joinPass)
+func (req *request) computedAt(p int) int32 {
+	if req.state == stateDecoding {
+		return req.numComputed + int32(p-req.joinPass)
 	}
-	return q.numComputed
+	return req.numComputed
 }
 
 // numTokens returns the request's known tokens: its prompt, and the outputs that exist or are being
 // generated (vLLM Request.num_tokens).
-func (q *request) numTokens() int32 { return q.promptLen + q.numOutputs }
+func (req *request) numTokens() int32 { return req.promptLen + req.numOutputs }
 
 // yieldsToken reports whether the tokens scheduled so far produce an output token.
-func (q *request) yieldsToken() bool {
-	return q.numComputed >= q.numTokens() && q.numOutputs < q.maxOutputs
+func (req *request) yieldsToken() bool {
+	return req.numComputed >= req.numTokens() && req.numOutputs < req.maxOutputs
 }
 
 // lastDecodePass returns the pass in which a decoding request gets its last token.
-func (q *request) lastDecodePass() int { return q.joinPass + int(q.maxOutputs-q.numOutputs) - 1 }
+func (req *request) lastDecodePass() int {
+	return req.joinPass + int(req.maxOutputs-req.numOutputs) - 1
+}
 
 // flushTokens emits the Tokens event of the open run and starts a new run.
-func (q *request) flushTokens(fx *engine.Effects) {
-	if n := q.numOutputs - q.outputsBeforeRun; n > 0 {
-		fx.Add(engine.Event{Kind: engine.Tokens, Row: q.row, N: n, Pass: q.runStartPass})
-		q.outputsBeforeRun = q.numOutputs
+func (req *request) flushTokens(fx *engine.Effects) {
+	if n := req.numOutputs - req.outputsBeforeRun; n > 0 {
+		fx.Add(engine.Event{Kind: engine.Tokens, Row: req.row, N: n, Pass: req.runStartPass})
+		req.outputsBeforeRun = req.numOutputs
 	}
 }

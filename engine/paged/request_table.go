@@ -19,18 +19,18 @@ type requestTable struct {
 const slabLen = 32
 
 // allocSlot returns the most recently freed slot, or a new one.
-func (r *requestTable) allocSlot() (slot int32) {
-	if n := len(r.freeSlots); n > 0 {
-		slot = r.freeSlots[n-1]
-		r.freeSlots = r.freeSlots[:n-1]
+func (t *requestTable) allocSlot() (slot int32) {
+	if n := len(t.freeSlots); n > 0 {
+		slot = t.freeSlots[n-1]
+		t.freeSlots = t.freeSlots[:n-1]
 		return slot
 	}
 
-	n := len(r.requests)
-	if n/slabLen == len(r.slabs) {
-		r.slabs = append(r.slabs, new([slabLen]request))
+	n := len(t.requests)
+	if n/slabLen == len(t.slabs) {
+		t.slabs = append(t.slabs, new([slabLen]request))
 	}
-	r.requests = append(r.requests, &r.slabs[n/slabLen][n%slabLen])
+	t.requests = append(t.requests, &t.slabs[n/slabLen][n%slabLen])
 	return int32(n)
 }
 
@@ -44,44 +44,44 @@ type runningList struct {
 const noSlot int32 = -1
 
 // appendRunning puts a request at the end of the running list, and removeRunning takes it out.
-func (r *requestTable) appendRunning(slot int32) {
-	req := r.requests[slot]
-	r.lastOrder++
-	req.runningOrder = r.lastOrder
+func (t *requestTable) appendRunning(slot int32) {
+	req := t.requests[slot]
+	t.lastOrder++
+	req.runningOrder = t.lastOrder
 
-	req.prev = r.running.tail
+	req.prev = t.running.tail
 	req.next = noSlot
-	if r.running.tail == noSlot {
-		r.running.head = slot
+	if t.running.tail == noSlot {
+		t.running.head = slot
 	} else {
-		r.requests[r.running.tail].next = slot
+		t.requests[t.running.tail].next = slot
 	}
-	r.running.tail = slot
-	r.running.count++
+	t.running.tail = slot
+	t.running.count++
 }
 
-func (r *requestTable) removeRunning(slot int32) {
-	req := r.requests[slot]
+func (t *requestTable) removeRunning(slot int32) {
+	req := t.requests[slot]
 	if req.prev == noSlot {
-		r.running.head = req.next
+		t.running.head = req.next
 	} else {
-		r.requests[req.prev].next = req.next
+		t.requests[req.prev].next = req.next
 	}
 	if req.next == noSlot {
-		r.running.tail = req.prev
+		t.running.tail = req.prev
 	} else {
-		r.requests[req.next].prev = req.prev
+		t.requests[req.next].prev = req.prev
 	}
 
 	req.prev = noSlot
 	req.next = noSlot
-	r.running.count--
+	t.running.count--
 }
 
 // findSlot returns the slot of a request.
-func (r *requestTable) findSlot(row int32) (slot int32, ok bool) {
-	for s := range r.requests {
-		if req := r.requests[s]; req.state != stateUnused && req.row == row {
+func (t *requestTable) findSlot(row int32) (slot int32, ok bool) {
+	for s := range t.requests {
+		if req := t.requests[s]; req.state != stateUnused && req.row == row {
 			return int32(s), true
 		}
 	}
@@ -89,8 +89,8 @@ func (r *requestTable) findSlot(row int32) (slot int32, ok bool) {
 }
 
 // removeRow removes a request from a list of slots.
-func (r *requestTable) removeRow(list *[]int32, row int32) (slot int32, ok bool) {
-	i := slices.IndexFunc(*list, func(slot int32) bool { return r.requests[slot].row == row })
+func (t *requestTable) removeRow(list *[]int32, row int32) (slot int32, ok bool) {
+	i := slices.IndexFunc(*list, func(slot int32) bool { return t.requests[slot].row == row })
 	if i < 0 {
 		return noSlot, false
 	}
@@ -100,18 +100,18 @@ func (r *requestTable) removeRow(list *[]int32, row int32) (slot int32, ok bool)
 }
 
 // insertInReserveOrder inserts a request before the first one with a later reserveOrder.
-func (r *requestTable) insertInReserveOrder(list []int32, slot int32) []int32 {
+func (t *requestTable) insertInReserveOrder(list []int32, slot int32) []int32 {
 	index := 0
-	for index < len(list) && r.requests[list[index]].reserveOrder < r.requests[slot].reserveOrder {
+	for index < len(list) && t.requests[list[index]].reserveOrder < t.requests[slot].reserveOrder {
 		index++
 	}
 	return slices.Insert(list, index, slot)
 }
 
 // moreUrgent orders waiting requests under the priority policy.
-func (r *requestTable) moreUrgent(a, b int32) bool {
-	reqA := r.requests[a]
-	reqB := r.requests[b]
+func (t *requestTable) moreUrgent(a, b int32) bool {
+	reqA := t.requests[a]
+	reqB := t.requests[b]
 	if reqA.priority != reqB.priority {
 		return reqA.priority < reqB.priority
 	}

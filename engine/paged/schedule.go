@@ -28,8 +28,8 @@ type chunk struct {
 }
 
 // promptTokens returns the part of the chunk that lies in the prompt.
-func (k *chunk) promptTokens(req *request) int32 {
-	return max(0, min(k.tokens, req.promptLen-k.offset))
+func (ch *chunk) promptTokens(req *request) int32 {
+	return max(0, min(ch.tokens, req.promptLen-ch.offset))
 }
 
 // Schedule implements [engine.Rank]: running requests first, then, if none was preempted, waiting
@@ -150,6 +150,6 @@ func (r *Rank) serveAtOnce(st *stepState) bool {
 
 	st.budgetLeft -= numDecodes + partialTokens
 	st.numDecodes = int(numDecodes)
-	r.kv.allocateForAll(neededBlocks, r.partials, st.chunkLens, r.computeInStep)
+	r.kv.allocateForAll(neededBlocks, r.partials, st.chunkLens, r.scheduleInStep)
 	return true
 }

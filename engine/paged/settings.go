@@ -127,15 +127,15 @@ func checkVLLM032(problems *setting.Problems, s *engine.Settings) {
 			Remedy("Add %s, or remove the setting.", usererr.Sibling("rules").To("vllm-0.36"))
 		problems.Add(invalid.Setting(field, value, tooNew))
 	}
-	v := &s.VLLM
-	if depth := optional.Or(v.AsyncDepth, 2); depth != 2 {
+	vllm := &s.VLLM
+	if depth := optional.Or(vllm.AsyncDepth, 2); depth != 2 {
 		reportTooNew("vllm.async_scheduling_depth", depth)
 	}
-	if v.MicrobatchMinTokens != nil {
-		reportTooNew("vllm.pp_microbatch_min_tokens", *v.MicrobatchMinTokens)
+	if vllm.MicrobatchMinTokens != nil {
+		reportTooNew("vllm.pp_microbatch_min_tokens", *vllm.MicrobatchMinTokens)
 	}
-	if v.CacheAwareWindow != 0 {
-		reportTooNew("vllm.cache_aware_admission_window", v.CacheAwareWindow)
+	if vllm.CacheAwareWindow != 0 {
+		reportTooNew("vllm.cache_aware_admission_window", vllm.CacheAwareWindow)
 	}
 }
 

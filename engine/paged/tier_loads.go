@@ -62,8 +62,8 @@ func (l *tierLoads) Share(row, blocks int32) {
 
 // Loaded implements [engine.Tiered] (vLLM _update_waiting_for_remote_kv).
 func (l *tierLoads) Loaded(row int32, blocks int32) {
-	s := l.loadingSlot(row)
-	req := l.requests[s]
+	slot := l.loadingSlot(row)
+	req := l.requests[slot]
 	req.state = stateLoaded
 	req.numComputed = l.kv.usableTokens(blocks)
 
@@ -71,7 +71,7 @@ func (l *tierLoads) Loaded(row int32, blocks int32) {
 	l.kv.registerLoaded(req)
 	l.kv.owedToLoads += reservedBefore - req.reservedBlocks // a load that ended early may return blocks, which it is owed again
 
-	l.ready = append(l.ready, int32(s))
+	l.ready = append(l.ready, int32(slot))
 	l.waiting.headBlocked = false
 }
 

@@ -14,21 +14,21 @@ func (r *Rank) walkRunning(st *stepState, fx *engine.Effects) {
 	for slot != noSlot && st.budgetLeft > 0 {
 		req := r.requests[slot]
 		// alignChunk shortens a chunk only for a model with Mamba layers.
-		want := r.kv.alignChunk(req, req.computedAt(r.nextPass),
+		chunkLen := r.kv.alignChunk(req, req.computedAt(r.nextPass),
 			min(r.batch.tokensWanted(slot, st), st.budgetLeft))
-		if want == 0 {
+		if chunkLen == 0 {
 			slot = req.next
 			continue
 		}
 
-		if next, ok := r.makeRoom(slot, want, st, fx); !ok { // the request has preempted itself
+		if next, ok := r.makeRoom(slot, chunkLen, st, fx); !ok { // the request has preempted itself
 			slot = r.skipAfterPreemption(next, st, fx)
 			if r.selfPreemptEndsWalk { // vLLM then serves no further running request
 				break
 			}
 			continue
 		}
-		slot = r.skipAfterPreemption(r.serveRequest(slot, want, st), st, fx)
+		slot = r.skipAfterPreemption(r.serveRequest(slot, chunkLen, st), st, fx)
 	}
 
 	// The walk has not reached these requests, so they miss this pass.
@@ -40,25 +40,25 @@ func (r *Rank) walkRunning(st *stepState, fx *engine.Effects) {
 }
 
 // serveRequest gives a request its tokens and returns the next one in the list.
-func (r *Rank) serveRequest(slot int32, want int32, st *stepState) int32 {
+func (r *Rank) serveRequest(slot int32, chunkLen int32, st *stepState) int32 {
 	req := r.requests[slot]
 	req.servedInWalk = r.numWalks
-	st.budgetLeft -= want
-	r.kv.allocateSlots(req, req.computedAt(r.nextPass), want)
+	st.budgetLeft -= chunkLen
+	r.kv.allocateSlots(req, req.computedAt(r.nextPass), chunkLen)
 	if req.state == stateDecoding {
 		st.numDecodes++
 	} else {
-		r.batch.scheduleChunk(slot, want, st)
+		r.batch.scheduleChunk(slot, chunkLen, st)
 	}
 	return req.next
 }
 
 // makeRoom preempts until the request in slot has blocks for want more tokens. If that request itself is preempted,
 // makeRoom returns false and the request that followed it.
-func (r *Rank) makeRoom(slot int32, want int32, st *stepState, fx *engine.Effects) (next int32, ok bool) {
+func (r *Rank) makeRoom(slot int32, chunkLen int32, st *stepState, fx *engine.Effects) (next int32, ok bool) {
 	req := r.requests[slot]
 	r.kv.removeSkippedBlocks(req)
-	newBlocks := r.kv.blocksToAllocate(req, req.computedAt(r.nextPass), want)
+	newBlocks := r.kv.blocksToAllocate(req, req.computedAt(r.nextPass), chunkLen)
 	for newBlocks > r.kv.availableBlocks() {
 		victim := r.pickVictim()
 		r.kv.registerPending(r.nextPass, req.runningOrder) // cache the blocks decoded so far, before the victim's are freed

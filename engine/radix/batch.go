@@ -71,8 +71,8 @@ func (entry *batchEntry) burstEvent(pass int) engine.Event {
 }
 
 // validIn reports whether the results of b still count for the request: it has neither ended nor been retracted since.
-func (q *request) validIn(b *batch) bool {
-	return q.state == stateRunning && q.admitPass <= b.startPass
+func (req *request) validIn(b *batch) bool {
+	return req.state == stateRunning && req.admitPass <= b.startPass
 }
 
 // passQueue numbers a rank's passes and holds the batches of those in flight. A pass in which the rank
@@ -83,39 +83,39 @@ type passQueue struct {
 	freeBatches           []*batch
 }
 
-func (p *passQueue) inFlight() int { return p.numScheduled - p.numDone }
+func (q *passQueue) inFlight() int { return q.numScheduled - q.numDone }
 
 // newBatch returns an empty batch for the next passes. It must go to push or recycle.
-func (p *passQueue) newBatch(passes int) *batch {
-	if len(p.freeBatches) == 0 {
-		p.freeBatches = append(p.freeBatches, new(batch))
+func (q *passQueue) newBatch(passes int) *batch {
+	if len(q.freeBatches) == 0 {
+		q.freeBatches = append(q.freeBatches, new(batch))
 	}
 
-	b := p.freeBatches[len(p.freeBatches)-1]
-	p.freeBatches = p.freeBatches[:len(p.freeBatches)-1]
-	*b = batch{startPass: p.numScheduled, endPass: p.numScheduled + passes, entries: b.entries[:0]}
+	b := q.freeBatches[len(q.freeBatches)-1]
+	q.freeBatches = q.freeBatches[:len(q.freeBatches)-1]
+	*b = batch{startPass: q.numScheduled, endPass: q.numScheduled + passes, entries: b.entries[:0]}
 	return b
 }
 
-func (p *passQueue) push(b *batch) {
-	p.batches = append(p.batches, b)
-	p.numScheduled += b.endPass - b.startPass
+func (q *passQueue) push(b *batch) {
+	q.batches = append(q.batches, b)
+	q.numScheduled += b.endPass - b.startPass
 }
 
-func (p *passQueue) recycle(b *batch) { p.freeBatches = append(p.freeBatches, b) }
+func (q *passQueue) recycle(b *batch) { q.freeBatches = append(q.freeBatches, b) }
 
-func (p *passQueue) dropOldest() {
-	p.recycle(p.batches[0])
-	p.batches = slices.Delete(p.batches, 0, 1)
+func (q *passQueue) dropOldest() {
+	q.recycle(q.batches[0])
+	q.batches = slices.Delete(q.batches, 0, 1)
 }
 
 // rotate makes the oldest batch the newest, and returns it.
-func (p *passQueue) rotate() *batch {
-	b := p.batches[0]
-	for i := 1; i < len(p.batches); i++ {
-		p.batches[i-1] = p.batches[i]
+func (q *passQueue) rotate() *batch {
+	b := q.batches[0]
+	for i := 1; i < len(q.batches); i++ {
+		q.batches[i-1] = q.batches[i]
 	}
-	p.batches[len(p.batches)-1] = b
+	q.batches[len(q.batches)-1] = b
 	return b
 }
 

@@ -20,20 +20,20 @@ type queueState struct {
 }
 
 // uncachedLen returns how many tokens the prefill has to compute.
-func (q *request) uncachedLen() int { return max(1, q.seqLen()-q.hitLen) }
+func (req *request) uncachedLen() int { return max(1, req.seqLen()-req.hitLen) }
 
 // inBatchPrefixes holds hashes of the leading tokens of waiting requests with little or no cache hit.
 type inBatchPrefixes map[uint64]bool
 
 // checkAndAdd reports whether an earlier waiting request begins with the same n tokens as req, and records those of
 // req. It ignores a request with a long cache hit.
-func (h inBatchPrefixes) checkAndAdd(req *request, n int) bool {
+func (p inBatchPrefixes) checkAndAdd(req *request, n int) bool {
 	if req.hitLen > inBatchThreshold || req.seqLen() < n {
 		return false
 	}
 	head := req.claim.Content.Hash(0, n)
-	seen := h[head]
-	h[head] = true
+	seen := p[head]
+	p[head] = true
 	return seen
 }
 

@@ -113,8 +113,8 @@ func New(s *engine.Settings) *Rank {
 		r.sampler = tokenSampler{numDrafts: s.Speculative.NumTokens, acceptance: s.Speculative.NewAcceptance(0)}
 	}
 
-	if v, isSGLang := versionByName[s.Rules]; isSGLang {
-		r.planner = newSGLangPlanner(r, s, v)
+	if version, isSGLang := versionByName[s.Rules]; isSGLang {
+		r.planner = newSGLangPlanner(r, s, version)
 	} else {
 		r.planner = newAISimulatePlanner(r, s)
 	}

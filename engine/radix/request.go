@@ -62,20 +62,20 @@ type unreportedTokens struct {
 }
 
 // seqLen returns the length of the sequence as the scheduler sees it.
-func (q *request) seqLen() int { return q.promptLen + q.outputsDone }
+func (req *request) seqLen() int { return req.promptLen + req.outputsDone }
 
 // outputsLeft returns the remaining output tokens as the scheduler sees them.
-func (q *request) outputsLeft() int { return q.maxNewTokens - q.outputsDone }
+func (req *request) outputsLeft() int { return req.maxNewTokens - req.outputsDone }
 
 func isGone(req *request) bool { return req.state == stateGone }
 
 // newRequest registers a call. Tokens that the trace does not identify are unique to it.
-func (r *Rank) newRequest(call *engine.Request, s requestState) *request {
+func (r *Rank) newRequest(call *engine.Request, state requestState) *request {
 	req := &request{
 		Request:   *call,
 		promptLen: int(call.InputTokens),
 		priority:  int(call.Priority),
-		state:     s,
+		state:     state,
 		lastPass:  -1,
 	}
 	if call.NoPriority {
@@ -153,28 +153,30 @@ func (r *Rank) reject(req *request, reason string) {
 	r.removeRequest(req)
 }
 
-// emit reports an event of q, unless its client is gone.
-func (q *request) emit(fx *engine.Effects, e engine.Event) {
-	if !q.cancelled {
-		e.Row = q.Row
+// emit reports an event of req, unless its client is gone.
+func (req *request) emit(fx *engine.Effects, e engine.Event) {
+	if !req.cancelled {
+		e.Row = req.Row
 		fx.Add(e)
 	}
 }
 
 // flushTokens reports the open run of tokens as one event, and leaves an empty run.
-func (q *request) flushTokens(fx *engine.Effects) {
-	if q.runEndPass > q.runStartPass {
-		q.emit(fx, engine.Event{
+func (req *request) flushTokens(fx *engine.Effects) {
+	if req.runEndPass > req.runStartPass {
+		req.emit(fx, engine.Event{
 			Kind: engine.Tokens,
-			Pass: q.runStartPass,
-			N:    int32(q.runEndPass - q.runStartPass),
+			Pass: req.runStartPass,
+			N:    int32(req.runEndPass - req.runStartPass),
 		})
 	}
-	q.runStartPass = q.runEndPass
+	req.runStartPass = req.runEndPass
 }
 
 // continuesRun reports whether a token in the given pass would lengthen the open run.
-func (q *request) continuesRun(pass int) bool { return q.runEndPass == pass && q.runStartPass < pass }
+func (req *request) continuesRun(pass int) bool {
+	return req.runEndPass == pass && req.runStartPass < pass
+}
 
 // dequeue removes those of the first n waiting requests for which stays is false. It moves the others towards the back
 // and cuts off the front, so its cost does not depend on the queue's length.

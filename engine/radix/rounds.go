@@ -120,7 +120,7 @@ func (p *sglangPlanner) steadyTokens() (tokens int) {
 }
 
 // Round implements [engine.Repeater].
-func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, looks bool) {
+func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, mayHaveEvents bool) {
 	p := r.planner.(*sglangPlanner)
 	b := r.passes.rotate()
 	need := p.completeRound(b)

@@ -30,7 +30,7 @@ func init() {
 			{
 				Name:      "sglang-0.5",
 				Checked:   "the scheduler of SGLang 0.5.23, step by step",
-				Unchecked: uncheckedPools,
+				Unchecked: uncheckedSettings05,
 				Pads:      true,
 			},
 			engine.Reference,
@@ -82,8 +82,8 @@ func Resolve(s *engine.Settings) error {
 		}
 
 		checkChunk(&sglangProblems, s)
-		if v, isSGLang := versionByName[s.Rules]; isSGLang {
-			checkSGLang(&sglangProblems, s, v)
+		if version, isSGLang := versionByName[s.Rules]; isSGLang {
+			checkSGLang(&sglangProblems, s, version)
 			checkSecondPool(&engineProblems, &sglangProblems, s)
 		} else {
 			engineProblems.Check(s.EnableChunkedPrefill, "enable_chunked_prefill", false,
@@ -126,7 +126,7 @@ func checkValues(problems *setting.Problems, sglang *engine.SGLang) {
 		"mamba_full_memory_ratio", sglang.StateRatio,
 		"above 0 and at most "+human.Count(maxFactor))
 
-	for _, c := range []struct {
+	for _, count := range []struct {
 		key                string
 		value              *int
 		minValue, maxValue int
@@ -145,8 +145,8 @@ func checkValues(problems *setting.Problems, sglang *engine.SGLang) {
 		{"max_mamba_cache_size", sglang.MaxStates, 1, math.MaxInt32},
 		{"mamba_track_interval", &sglang.TrackInterval, 1, math.MaxInt32},
 	} {
-		invalid.CheckRange(problems, c.key,
-			optional.Or(c.value, c.minValue), c.minValue, c.maxValue)
+		invalid.CheckRange(problems, count.key,
+			optional.Or(count.value, count.minValue), count.minValue, count.maxValue)
 	}
 }
 
@@ -166,20 +166,20 @@ func checkChunk(problems *setting.Problems, s *engine.Settings) {
 }
 
 // checkSGLang checks the combinations of settings under an SGLang release. It also renames the policy fifo to fcfs.
-func checkSGLang(problems *setting.Problems, s *engine.Settings, v versionRules) {
+func checkSGLang(problems *setting.Problems, s *engine.Settings, version versionRules) {
 	sglang := &s.SGLang
 	if sglang.SchedulePolicy == "fifo" {
 		sglang.SchedulePolicy = "fcfs"
 	}
-	checkUnsupported(problems, s, func(key string) bool { return slices.Contains(v.unknownKeys, key) })
+	checkUnsupported(problems, s, func(key string) bool { return slices.Contains(version.unsupportedKeys, key) })
 
 	priorities := usererr.Sibling("enable_priority_scheduling")
-	if sglang.Priorities && !slices.Contains(v.priorityPolicies, sglang.SchedulePolicy) {
+	if sglang.Priorities && !slices.Contains(version.priorityPolicies, sglang.SchedulePolicy) {
 		conflict := usererr.Conflict(
 			usererr.Words("%s %s", usererr.This, sglang.SchedulePolicy),
 			usererr.Words("%s in %s", priorities, s.Rules),
 		).
-			Remedy("Use the policy %s, or turn off priority scheduling.", usererr.Or(v.priorityPolicies))
+			Remedy("Use the policy %s, or turn off priority scheduling.", usererr.Or(version.priorityPolicies))
 		problems.Add(invalid.Setting("schedule_policy", sglang.SchedulePolicy, conflict))
 	}
 	if !sglang.Priorities && sglang.RetractionPolicy == "priority" {
@@ -218,11 +218,11 @@ func checkAISimulate(problems *setting.Problems, s *engine.Settings) {
 }
 
 // checkUnsupported rejects non-default values for settings that the rule set does not support.
-func checkUnsupported(problems *setting.Problems, s *engine.Settings, isUnknown func(key string) bool) {
+func checkUnsupported(problems *setting.Problems, s *engine.Settings, isUnsupported func(key string) bool) {
 	configured := reflect.ValueOf(s.SGLang)
 	defaults := reflect.ValueOf(engine.Defaults().SGLang)
 	for i := range configured.NumField() {
-		if key := configured.Type().Field(i).Tag.Get("yaml"); isUnknown(key) &&
+		if key := configured.Type().Field(i).Tag.Get("yaml"); isUnsupported(key) &&
 			!configured.Field(i).Equal(defaults.Field(i)) {
 			unsupported := usererr.New("%s does not exist under the %s rules", usererr.This, s.Rules).
 				Remedy("Remove the setting, or change %s.", usererr.Key("engine.rules"))

@@ -38,7 +38,7 @@ type sglangPlanner struct {
 	microBatches microBatches
 }
 
-func newSGLangPlanner(r *Rank, s *engine.Settings, v versionRules) *sglangPlanner {
+func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglangPlanner {
 	sglang := s.SGLang
 	r.setPool(s.NumGPUBlocks, kvcache.RadixRules{
 		Disabled: !s.EnablePrefixCaching, Eviction: evictionByName[sglang.EvictionPolicy],
@@ -58,18 +58,18 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, v versionRules) *sglangPlanne
 		r.depth = s.Stages
 	}
 
-	if v.raisesMaxPrefill && chunksPrefill(s) { // since SGLang 1.0
+	if version.raisesMaxPrefill && chunksPrefill(s) { // since SGLang 1.0
 		r.maxPrefillTokens = max(r.maxPrefillTokens, r.chunkSize)
 	}
 	minFree := min(optional.Or(sglang.MinFreeSlotsDelay, 0), r.maxRunning)
-	if minFree == r.maxRunning && v.ignoresFullDelay { // SGLang 1.0 ignores a delay until all slots are free
+	if minFree == r.maxRunning && version.ignoresFullDelay { // SGLang 1.0 ignores a delay until all slots are free
 		minFree = 0
 	}
 
 	r.missingPriority = missingPriority(&sglang)
 	p := &sglangPlanner{
 		Rank:               r,
-		versionRules:       v,
+		versionRules:       version,
 		settings:           sglang,
 		mixedChunk:         sglang.MixedChunk && chunksPrefill(s),
 		priorityPreemption: sglang.Priorities && !sglang.DisablePreemption,

@@ -45,7 +45,7 @@ func StateCap(s *engine.Settings) int {
 	if states == 0 {
 		return 0
 	}
-	return states / statesPerRequest(s)
+	return states / reservedStatesPerRequest(s)
 }
 
 // Holds returns how many decoding requests fit into the pools of a rank, if each has computed so many tokens and
@@ -77,7 +77,7 @@ func checkSecondPool(engineProblems, sglangProblems *setting.Problems, s *engine
 		}
 	case states > 0:
 		if StateCap(s) <= 0 {
-			minStates := statesPerRequest(s) * s.DPSize
+			minStates := reservedStatesPerRequest(s) * s.DPSize
 			valid := fmt.Sprintf("at least %d, the Mamba states of one request per DP rank", minStates)
 			tooSmall := usererr.Invalid(usererr.This, states*s.DPSize, valid).
 				Remedy("Add %s, or leave it unset and raise %s.",
@@ -116,8 +116,8 @@ func uncheckedSettings(s *engine.Settings) string {
 	return ""
 }
 
-// uncheckedPools is [uncheckedSettings] for version 0.5, whose second pools follow the rules of 1.0.
-func uncheckedPools(s *engine.Settings) string {
+// uncheckedSettings05 is [uncheckedSettings] for version 0.5, whose second pools follow the rules of 1.0.
+func uncheckedSettings05(s *engine.Settings) string {
 	if window, states := secondPool(s); window+states > 0 {
 		return "sliding-window or Mamba layers"
 	}

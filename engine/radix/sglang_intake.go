@@ -17,16 +17,16 @@ var placeholderPrompt = token.IDs([]uint32{0})
 // rejectReason applies SGLang's front-end checks. It also rejects prompts that would block the queue
 // forever, because admission requires a spare page and some memory beyond it.
 func (p *sglangPlanner) rejectReason(call *engine.Request) string {
-	prompt := int(call.InputTokens)
+	promptLen := int(call.InputTokens)
 	if p.settings.AutoTruncate {
-		prompt = min(prompt, p.truncatedLen())
+		promptLen = min(promptLen, p.truncatedLen())
 	}
 
 	switch {
-	case prompt >= p.contextLen:
-		return tooLongReason(prompt, p.contextLen)
-	case prompt+p.pageSize >= p.pool.Size():
-		return p.pageShortageReason(prompt + p.pageSize + 1)
+	case promptLen >= p.contextLen:
+		return tooLongReason(promptLen, p.contextLen)
+	case promptLen+p.pageSize >= p.pool.Size():
+		return p.pageShortageReason(promptLen + p.pageSize + 1)
 	}
 	return ""
 }

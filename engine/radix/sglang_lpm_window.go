@@ -21,7 +21,7 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 		}
 	}
 
-	if n == 0 && s.version.windowsLongQueue && len(queue) > maxSortedQueue {
+	if n == 0 && s.version.hasLPMWindow && len(queue) > maxSortedQueue {
 		window := queue[:lpmWindowSize]
 		s.numLongSorts++
 		if s.numLongSorts%recheckInterval == 1 && 2*s.tokensAtRisk(window) >= 3*s.pool.Size() { // checked only now and then

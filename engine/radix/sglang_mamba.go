@@ -53,9 +53,9 @@ func newStateRules(s *engine.Settings) stateRules {
 	return rules
 }
 
-// statesPerRequest returns the states that SGLang sets aside for each running request: its own, the
+// reservedStatesPerRequest returns the states that SGLang sets aside for each running request: its own, the
 // one that it has locked in the tree, and the next one that it inserts (_calculate_mamba_ratio).
-func statesPerRequest(s *engine.Settings) int {
+func reservedStatesPerRequest(s *engine.Settings) int {
 	if !s.EnablePrefixCaching {
 		return 1
 	}
@@ -97,12 +97,12 @@ func (s *recurrentStates) branchCut(req *request, from, limit int) int {
 		return 0
 	}
 
-	cut := req.hybrid.branchPoint - from
-	onGrid := cut > 0 && cut%s.prefillGrid == 0
+	toBranch := req.hybrid.branchPoint - from
+	onGrid := toBranch > 0 && toBranch%s.prefillGrid == 0
 	savesAfterBranch := req.seqLen()-req.hybrid.branchPoint >= s.prefillGrid
 	laterChunkSaves := req.seqLen()-from-limit >= s.prefillGrid
 	if onGrid && savesAfterBranch && !laterChunkSaves {
-		return cut
+		return toBranch
 	}
 	return 0
 }
@@ -118,8 +118,8 @@ func (s *recurrentStates) startChunks(b *batch) {
 		}
 
 		entry.hybrid.savedPosition = entry.kvLen - int(entry.tokens)%grid
-		cut := entry.hybrid.branchPoint - int(entry.offset)
-		branchesInChunk := cut > 0 && cut < int(entry.tokens) && cut%grid == 0
+		toBranch := entry.hybrid.branchPoint - int(entry.offset)
+		branchesInChunk := toBranch > 0 && toBranch < int(entry.tokens) && toBranch%grid == 0
 		laterChunkSaves := entry.seqLen()-entry.kvLen >= grid
 		if branchesInChunk && laterChunkSaves {
 			entry.hybrid.savedPosition = entry.hybrid.branchPoint

@@ -138,9 +138,9 @@ func (a *prefillAdder) fitsUncached(req *request) bool {
 // addCompletion adds req to the sorted completions, which the first call builds. As in SGLang, a later
 // request is never inserted after the last entry.
 func (a *prefillAdder) addCompletion(req *request) {
-	e := a.expectedCompletion(req)
+	added := a.expectedCompletion(req)
 	if a.completions == nil {
-		a.completions = []completion{e}
+		a.completions = []completion{added}
 		for _, other := range a.activeRequests() {
 			a.completions = append(a.completions, a.expectedCompletion(other))
 		}
@@ -148,11 +148,11 @@ func (a *prefillAdder) addCompletion(req *request) {
 		slices.SortStableFunc(a.completions, func(x, y completion) int {
 			return cmp.Compare(x.steps, y.steps)
 		})
-	} else if e.steps > 0 {
+	} else if added.steps > 0 {
 		index := 0
-		for index < len(a.completions)-1 && a.completions[index].steps < e.steps {
+		for index < len(a.completions)-1 && a.completions[index].steps < added.steps {
 			index++
 		}
-		a.completions = slices.Insert(a.completions, index, e)
+		a.completions = slices.Insert(a.completions, index, added)
 	}
 }

@@ -98,7 +98,7 @@ func (a *prefillAdder) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLe
 
 // addChunk puts n tokens of req into the batch and charges them to the budgets, with one spare page. cut says that the
 // chunk was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
-func (a *prefillAdder) addChunk(req *request, n int, cut bool) {
+func (a *prefillAdder) addChunk(req *request, n int, isCut bool) {
 	a.batch.addChunk(req, n)
 	n = a.pool.Up(n)
 	output := a.reservedOutput(req)
@@ -110,7 +110,7 @@ func (a *prefillAdder) addChunk(req *request, n int, cut bool) {
 
 	a.reservedTokens += float64(n + a.pageSize + output)
 	a.reservedWindows += a.slidingWindows.tokensNeeded(n, output, a.chunkLeft)
-	if rest := req.seqLen() - req.kvLen; cut && rest > 0 {
+	if rest := req.seqLen() - req.kvLen; isCut && rest > 0 {
 		a.reservedTokens += float64(a.pool.Up(rest) + a.reservedOutput(req))
 		a.reservedWindows += a.slidingWindows.tokensNeeded(rest, a.reservedOutput(req), a.chunkLeft)
 	}
@@ -138,10 +138,10 @@ func (a *prefillAdder) addChunked() bool {
 	}
 
 	a.chunkedReq = nil
-	cut := a.recurrentStates.branchCut(req, req.kvLen, limit) // above 0: end there, to save a Mamba state for others
-	overtaken := forShorter > 0 && a.reservesRest             // SGLang 1.0 then reserves the rest of the prompt
-	a.addChunk(req, cmp.Or(cut, min(limit, req.seqLen()-req.kvLen)),
-		cut > 0 || overtaken)
+	toBranch := a.recurrentStates.branchCut(req, req.kvLen, limit) // above 0: end there, to save a Mamba state for others
+	overtaken := forShorter > 0 && a.reservesRest                  // SGLang 1.0 then reserves the rest of the prompt
+	a.addChunk(req, cmp.Or(toBranch, min(limit, req.seqLen()-req.kvLen)),
+		toBranch > 0 || overtaken)
 	return true
 }
 
@@ -185,7 +185,7 @@ func (a *prefillAdder) addOne(req *request) bool {
 	a.pool.Lock(&req.claim, prefix)
 
 	chunkLen := 0
-	cut := false
+	isCut := false
 	if limit, fits := a.checkRoom(req); fits {
 		switch a.loadBack(req) { // a lower tier may have more of the prefix
 		case loadStarted:
@@ -193,7 +193,7 @@ func (a *prefillAdder) addOne(req *request) bool {
 		case loadedInPass:
 			return a.addOne(req) // again, with the longer hit
 		}
-		chunkLen, cut = a.firstChunkLen(req, limit)
+		chunkLen, isCut = a.firstChunkLen(req, limit)
 	}
 
 	if chunkLen <= 0 {
@@ -210,7 +210,7 @@ func (a *prefillAdder) addOne(req *request) bool {
 
 	req.kvLen = req.hitLen
 	a.admit(req, req.hitLen, a.fx)
-	a.addChunk(req, chunkLen, cut)
+	a.addChunk(req, chunkLen, isCut)
 	a.batchIsFull = a.batchIsFull || a.outOfMemory()
 	return !a.outOfMemory() && !a.outOfBudget()
 }
@@ -242,7 +242,7 @@ func (a *prefillAdder) checkRoom(req *request) (limit int, fits bool) {
 
 // firstChunkLen returns the length of a waiting request's first chunk, at most limit; 0 or less leaves the request
 // waiting. cut says that the chunk ends early, at the branching point, where a Mamba state is saved for later requests.
-func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, cut bool) {
+func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, isCut bool) {
 	uncached := req.seqLen() - req.hitLen
 	toBranch := a.recurrentStates.branchCut(req, req.hitLen, limit)
 	// Without chunking, max_prefill_tokens closes the batch, but never excludes its first request.

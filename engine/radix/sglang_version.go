@@ -13,27 +13,27 @@ type versionRules struct {
 	parksChunk       bool // an unfinished prompt waits for memory (add_chunked_req)
 	reservesRest     bool // a prompt that yields budget to shorter ones reserves its rest (PrefillBudget.reserve)
 	shortestLeads    bool // of prompts with the same start, the shortest goes first (ShortestPrefillFirstRanker)
-	windowsLongQueue bool // lpm may rank a part of a long queue (BoundedLpmAdmission)
+	hasLPMWindow     bool // lpm may rank a part of a long queue (BoundedLpmAdmission)
 	ignoresFullDelay bool // a delay until all slots are free is ignored (resolve_min_free_slots)
 	// decodesAgeQueue: a decode pass ages waiting requests by the size of the prefill batch that became
 	// the decode batch (Scheduler.run_batch of 0.5.23).
 	decodesAgeQueue bool
 
 	priorityPolicies []string // policies that work with priorities
-	unknownKeys      []string // settings that only later rule sets have
+	unsupportedKeys  []string // settings that only later rule sets have
 }
 
 var versionByName = map[string]versionRules{
 	"sglang-1.0": {
 		inputMargin:      promptMargin,
 		raisesMaxPrefill: true, idleEndsInterval: true, projectsDecodes: true, parksChunk: true,
-		reservesRest: true, shortestLeads: true, windowsLongQueue: true, ignoresFullDelay: true,
+		reservesRest: true, shortestLeads: true, hasLPMWindow: true, ignoresFullDelay: true,
 		priorityPolicies: []string{"fcfs", "lof", "lpm", "shortest-prefill-first"},
 	},
 	"sglang-0.5": {
 		inputMargin: promptMargin + 1, outputMargin: 2, decodesAgeQueue: true,
 		priorityPolicies: []string{"fcfs", "lof"},
-		unknownKeys: []string{
+		unsupportedKeys: []string{
 			"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap",
 		},
 	},

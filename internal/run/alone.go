@@ -17,26 +17,26 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 		return nil
 	}
 
-	p := *s.plan
+	plan := *s.plan
 	options := Options{Workers: 1, PolicyLog: s.options.PolicyLog}
-	p.Arrival, options.aloneOption = workload.Alone(p.Arrival, s.unloadedMakespans)
-	p.Assumed = nil // its calls have been drawn, with the pauses of this run
-	p.SLA = nil
-	p.Window = metrics.Window{}
-	p.Faults = nil
-	p.Limits = workload.Limits{}
+	plan.Arrival, options.aloneOption = workload.Alone(plan.Arrival, s.unloadedMakespans)
+	plan.Assumed = nil // its calls have been drawn, with the pauses of this run
+	plan.SLA = nil
+	plan.Window = metrics.Window{}
+	plan.Faults = nil
+	plan.Limits = workload.Limits{}
 	if s.driver.Independent() { // then the limit admits the same calls
-		p.Limits.Requests = s.plan.Limits.Requests
+		plan.Limits.Requests = s.plan.Limits.Requests
 	}
 
 	// Without scaling, a pool that starts empty would never serve, so each gets at least one configured instance.
-	p.Pools = slices.Clone(p.Pools)
-	for i := range p.Pools {
-		p.Pools[i].Scaling.Policy = fleet.None
-		p.Pools[i].Instances = max(p.Pools[i].Instances, p.Pools[i].replicasPerInstance, 1)
+	plan.Pools = slices.Clone(plan.Pools)
+	for i := range plan.Pools {
+		plan.Pools[i].Scaling.Policy = fleet.None
+		plan.Pools[i].Instances = max(plan.Pools[i].Instances, plan.Pools[i].replicasPerInstance, 1)
 	}
 
-	if _, err := Rows(ctx, &p, s.trace, options); err != nil {
+	if _, err := Rows(ctx, &plan, s.trace, options); err != nil {
 		return usererr.New("sla.slowdown needs a run of each task alone, which failed: %w", err)
 	}
 	return nil

@@ -112,25 +112,25 @@ func unmeasuredFindings(pools []calibratedPool) (findings metrics.Findings) {
 // calibratedPools describes the pools that use the calibrated roofline.
 func calibratedPools(plan *Plan, p90Prompt int64) (pools []calibratedPool) {
 	for i := range plan.Pools {
-		p := &plan.Pools[i]
-		if !p.UsesRoofline() {
+		pool := &plan.Pools[i]
+		if !pool.UsesRoofline() {
 			continue
 		}
-		roofline, err := p.Roofline()
+		roofline, err := pool.Roofline()
 		if err != nil || !roofline.Ranged { // building the model reports the error
 			continue
 		}
 
-		calibrated := calibratedPool{Deployment: roofline.Describe(min(p90Prompt, int64(plan.Buckets[p.Bucket].Max)))}
-		calibrated.linkAssumption, calibrated.linkRemedy = p.AssumedLink()
-		calibrated.Traits |= plan.Traits(p)
+		calibrated := calibratedPool{Deployment: roofline.Describe(min(p90Prompt, int64(plan.Buckets[pool.Bucket].Max)))}
+		calibrated.linkAssumption, calibrated.linkRemedy = pool.AssumedLink()
+		calibrated.Traits |= plan.Traits(pool)
 
 		// A correction counts only if it has measured decodes on this GPU and engine.
-		if c := p.Correction(); c != nil && c.Applies && !c.Assumed && c.MeasuresDecodes() {
+		if c := pool.Correction(); c != nil && c.Applies && !c.Assumed && c.MeasuresDecodes() {
 			calibrated.hasCorrection = true
-			calibrated.isCarriedOver = c.Carried || p.Role != metrics.Aggregated
+			calibrated.isCarriedOver = c.Carried || pool.Role != metrics.Aggregated
 			calibrated.measuredWithImages = c.Card.Requests != nil &&
-				slices.ContainsFunc(c.Card.Requests.Points, func(p fit.PointCard) bool { return p.Images })
+				slices.ContainsFunc(c.Card.Requests.Points, func(point fit.PointCard) bool { return point.Images })
 		}
 		pools = append(pools, calibrated)
 	}

@@ -46,32 +46,32 @@ func newCallStats(plan *Plan) *callStats {
 	return c
 }
 
-func (c *callStats) add(r *metrics.Row) {
-	bin := (int(max(r.InputTokens, 0)) + promptBinTokens - 1) / promptBinTokens
+func (c *callStats) add(row *metrics.Row) {
+	bin := (int(max(row.InputTokens, 0)) + promptBinTokens - 1) / promptBinTokens
 	if missing := bin + 1 - len(c.promptHistogram); missing > 0 {
 		c.promptHistogram = append(c.promptHistogram, make([]int64, missing)...)
 	}
 	c.promptHistogram[bin]++
 	c.numCalls++
-	c.hasSessions = c.hasSessions || r.Session != ""
+	c.hasSessions = c.hasSessions || row.Session != ""
 
 	for i := range c.ranges {
-		if b := &c.buckets[i]; c.ranges[i].Holds(r.InputTokens) {
+		if b := &c.buckets[i]; c.ranges[i].Holds(row.InputTokens) {
 			b.numInRange++
-			if int(r.Bucket) == i {
+			if int(row.Bucket) == i {
 				b.numRoutedHere++
 			}
 		}
 	}
 
-	if r.Bucket >= 0 {
-		c.buckets[r.Bucket].images.Add(r)
+	if row.Bucket >= 0 {
+		c.buckets[row.Bucket].images.Add(row)
 	}
 
-	if r.Bucket < 0 || r.Status == metrics.Rejected {
+	if row.Bucket < 0 || row.Status == metrics.Rejected {
 		return
 	}
-	if b, tokens := &c.buckets[r.Bucket], r.InputTokens+r.OutputTokens; tokens > b.contextTokens {
+	if b, tokens := &c.buckets[row.Bucket], row.InputTokens+row.OutputTokens; tokens > b.contextTokens {
 		b.numBeyondContext, b.longestTokens = b.numBeyondContext+1, max(b.longestTokens, tokens)
 	}
 }

@@ -63,11 +63,11 @@ func (s *Simulation) isBrief() bool {
 }
 
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
-func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
-	summary := r.Summary
+func (s *Simulation) checkCapacity(ctx context.Context, result *Result) error {
+	summary := result.Summary
 	pressure := s.observer.pressure
-	needsNoCrowd := s.isBrief() || (s.options.CapacityCheck == IfBusy && !pressure.hasSlack())
-	isBusy := pressure.mayBeFull() && (needsNoCrowd || pressure.isCrowded())
+	checksIfUncrowded := s.isBrief() || (s.options.CapacityCheck == IfBusy && !pressure.hasSlack())
+	isBusy := pressure.mayBeFull() && (checksIfUncrowded || pressure.isCrowded())
 	mayBeFull := summary.Strain() != metrics.KeptUp || summary.Findings.Has("concurrency_cap") || isBusy
 	if !mayBeFull || summary.Overloaded() {
 		return nil
@@ -81,23 +81,23 @@ func (s *Simulation) checkCapacity(ctx context.Context, r *Result) error {
 	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable",
 		100/capacity, 100*maxUtilization)
 	summary.SetSaturated(reason, max(0, 1-capacity))
-	r.FullPool = fullPool(calls)
+	result.FullPool = fullPool(calls)
 	return nil
 }
 
 // measureCapacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor],
 // and the calls that have filled it.
 func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summary) (float64, []requestSpan, error) {
-	p := *s.original.plan
-	p.Limits = workload.Limits{}
-	p.Window = metrics.Window{}
-	p.Faults = nil
-	p.Seed = fillSeed
-	p.SLA = withoutTaskBounds(p.SLA)
+	plan := *s.original.plan
+	plan.Limits = workload.Limits{}
+	plan.Window = metrics.Window{}
+	plan.Faults = nil
+	plan.Seed = fillSeed
+	plan.SLA = withoutTaskBounds(plan.SLA)
 
 	// Raise the load by fillFactor, and shorten its duration to match.
 	variation := s.options.Variation
-	if a := &p.Arrival; a.Rate != nil { // even arrivals leave less to chance
+	if a := &plan.Arrival; a.Rate != nil { // even arrivals leave less to chance
 		a.Rate = new(fillFactor * *a.Rate)
 		a.Process = "constant"
 		a.CV = nil
@@ -106,18 +106,18 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 		a.Speedup *= fillFactor
 	}
 	variation.SpanMs /= fillFactor
-	if profile := p.Arrival.Profile; profile != nil {
-		p.Arrival.Profile = &workload.Profile{DurationS: new(*profile.DurationS / fillFactor)}
+	if profile := plan.Arrival.Profile; profile != nil {
+		plan.Arrival.Profile = &workload.Profile{DurationS: new(*profile.DurationS / fillFactor)}
 	}
 
 	inService := s.observer.pressure.serviceMs / s.ArrivalSpanMs() // calls, by Little's law
 	wantedCalls := max(minFillCalls, min(fillServiceTimes*inService, maxFillCalls))
 
 	// A trace is repeated until it has enough calls, and the first third of the copies warms the fleet up.
-	if p.Assumed == nil {
+	if plan.Assumed == nil {
 		variation.Copies = max(3,
 			int(math.Ceil(wantedCalls*float64(max(1, variation.Copies))/float64(s.Calls()))))
-		calls, err := s.requestSpans(ctx, &p, variation)
+		calls, err := s.requestSpans(ctx, &plan, variation)
 		if err != nil {
 			return 0, nil, err
 		}
@@ -126,23 +126,23 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 		warmUpCalls := len(calls) * (variation.Copies / 3) / variation.Copies
 		fromMs := calls[max(0, warmUpCalls-1)].arrivalMs
 		toMs := calls[len(calls)-1].arrivalMs
-		served, arrived := servedFraction(calls, len(p.Buckets), fromMs, toMs)
-		if p.Arrival.Capped() { // calls that wait for a slot arrive late
+		served, arrived := servedFraction(calls, len(plan.Buckets), fromMs, toMs)
+		if plan.Arrival.Capped() { // calls that wait for a slot arrive late
 			return served * float64(arrived) / (*summary.Load.Rate * (toMs - fromMs) / 1000), calls, nil
 		}
 		return fillFactor * served, calls, nil
 	}
 
 	// Assumed traffic is generated for as long as it takes to send enough calls.
-	p.Arrival.Profile = nil
+	plan.Arrival.Profile = nil
 	rate := *summary.Load.Rate
 	totalS := max(wantedCalls, minAssumedFillCalls) / (fillFactor * rate)
 	warmUpS := max(totalS/4, summary.Measured.StartMs/1000)
 	windowS := 3 * totalS / 4
-	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: &warmUpS}, Seconds: &windowS}
+	plan.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: &warmUpS}, Seconds: &windowS}
 
-	calls, err := s.requestSpans(ctx, &p, variation)
-	served, arrived := servedFraction(calls, len(p.Buckets), 1000*warmUpS, 1000*(warmUpS+windowS))
+	calls, err := s.requestSpans(ctx, &plan, variation)
+	served, arrived := servedFraction(calls, len(plan.Buckets), 1000*warmUpS, 1000*(warmUpS+windowS))
 	return served * float64(arrived) / (rate * windowS), calls, err // conversations that wait send fewer calls
 }
 

@@ -156,9 +156,9 @@ func describePools(plan *Plan, text func(*Pool) string) string {
 
 // describeEngine names the backend and rule set, and their validation.
 func (p *Pool) describeEngine(plan *Plan) string {
-	e := &p.Engine
-	text := fmt.Sprintf("%s, rules %s", e.Backend, e.Rules)
-	rules, err := e.RuleSet()
+	settings := &p.Engine
+	text := fmt.Sprintf("%s, rules %s", settings.Backend, settings.Rules)
+	rules, err := settings.RuleSet()
 	if err != nil {
 		return text
 	}
@@ -167,13 +167,13 @@ func (p *Pool) describeEngine(plan *Plan) string {
 
 	// Collect the features of this pool that the checks of the rule set do not cover.
 	var except []string
-	if rules.Unchecked != nil && rules.Unchecked(e) != "" {
-		except = append(except, rules.Unchecked(e))
+	if rules.Unchecked != nil && rules.Unchecked(settings) != "" {
+		except = append(except, rules.Unchecked(settings))
 	}
 	if p.Latency.Pipeline > 1 {
 		except = append(except, "pipeline stages")
 	}
-	if e.DCP() > 1 {
+	if settings.DCP() > 1 {
 		except = append(except, "decode context parallelism")
 	}
 	if cache := p.uncheckedCache(plan); cache != "" {

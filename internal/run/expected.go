@@ -81,20 +81,20 @@ func isClosedLoop(l *metrics.Load) bool {
 // outputRange returns the throughput that follows from the range of the passes, or nil if the arrivals set the
 // throughput. An overloaded fleet is as much slower as its passes. In a closed loop, only the time that a task
 // spends in the model changes.
-func outputRange(s *metrics.Summary, passes calibration.Range) *metrics.Interval {
-	l := s.Load
-	isClosed := isClosedLoop(l)
+func outputRange(s *metrics.Summary, passError calibration.Range) *metrics.Interval {
+	load := s.Load
+	isClosed := isClosedLoop(load)
 	inModelFraction := 1.0
 	switch t := s.Tasks; {
 	case !isClosed && isSaturated(s):
-	case !isClosed && !l.IsJob():
+	case !isClosed && !load.IsJob():
 		return nil
 	case t != nil && t.Makespan.Mean > 0:
 		inModelFraction = t.InModel.Mean / t.Makespan.Mean
 	}
 
 	rate := func(factor float64) float64 { return 1 / (1 + float64(inModelFraction*(factor-1))) }
-	return scaledInterval(s.OutputRate, rate(passes.High), rate(passes.Low))
+	return scaledInterval(s.OutputRate, rate(passError.High), rate(passError.Low))
 }
 
 func isSaturated(s *metrics.Summary) bool { return s.Saturation.State != nil && *s.Saturation.State }

@@ -96,14 +96,14 @@ func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 
 // traceFindings adds what the trace's reader assumed, and the settings that this trace gives nothing
 // to act on.
-func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
-	a := &p.Arrival
-	usesTraceTimes := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
-	if p.MayFindMoreHits(t) {
+func traceFindings(plan *Plan, t trace.Trace, findings *metrics.Findings) error {
+	arrival := &plan.Arrival
+	usesTraceTimes := arrival.Mode == workload.ModeTrace && arrival.DrawnArrivals() == nil
+	if plan.MayFindMoreHits(t) {
 		findings.Add("trace_reading",
 			"This router may gain far more than is shown, because the rebuilt traffic shares only the prefixes that were cache hits under your current router: reprise record shows which prefixes the prompts really share.")
 	}
-	if LengthsOnly(t) && p.routesByPrefix() {
+	if LengthsOnly(t) && plan.routesByPrefix() {
 		findings.Add("trace_reading",
 			"No prompts share a prefix, because this trace has only lengths. If your real prompts do, this router finds cache hits that the run does not show.")
 	}
@@ -113,23 +113,23 @@ func traceFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
 		findings.Join(evenArrivalFindings(t)...)
 	}
 
-	imageSettingFindings(p, t.Report(), findings)
-	workFindings, err := work.Findings(t, *a)
+	imageSettingFindings(plan, t.Report(), findings)
+	workFindings, err := work.Findings(t, *arrival)
 	findings.Join(workFindings...)
-	if err := cmp.Or(err, missingFieldFindings(p, t, findings)); err != nil {
+	if err := cmp.Or(err, missingFieldFindings(plan, t, findings)); err != nil {
 		return err
 	}
 
-	if LengthsOnly(t) && p.Cache.Remote() {
+	if LengthsOnly(t) && plan.Cache.Remote() {
 		findings.Join(metrics.NoEffect("cluster.cache.remote_gbps",
 			"this trace has lengths only, so no prompts share a prefix"))
 	}
 
 	// Report the KV router's policy classes that no request of the trace has.
 	var unusedClasses []string
-	for i := range p.Pools {
-		for _, c := range p.Pools[i].Router.Classes() {
-			if p.Pools[i].Router.Mode == kvrouter.Mode && c.Name != routing.DefaultClass {
+	for i := range plan.Pools {
+		for _, c := range plan.Pools[i].Router.Classes() {
+			if plan.Pools[i].Router.Mode == kvrouter.Mode && c.Name != routing.DefaultClass {
 				unusedClasses = append(unusedClasses, c.Name)
 			}
 		}

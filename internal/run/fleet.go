@@ -171,20 +171,20 @@ func (f *fleetRun) poolOf(u *metrics.Use) int {
 func (f *fleetRun) addGPUTime(run *metrics.Run, clockMs float64) {
 	var decode, prefill roleUsage // as in AISimulate, aggregated instances count as decode
 	for i := range run.Uses {
-		u, usage := &run.Uses[i], &decode
-		if u.Pool == metrics.PrefillPool {
+		use, usage := &run.Uses[i], &decode
+		if use.Pool == metrics.PrefillPool {
 			usage = &prefill
 		}
 
-		pool := f.poolOf(u)
-		gpus, absentMs := f.plan.Pools[pool].GPUs(), u.AbsentMs(clockMs)
+		pool := f.poolOf(use)
+		gpus, absentMs := f.plan.Pools[pool].GPUs(), use.AbsentMs(clockMs)
 
 		// Only sums are used, so a pool's first instance bears the time of all its failed instances.
 		if i == 0 || pool != f.poolOf(&run.Uses[i-1]) {
 			absentMs -= f.bill.FailedMs(pool, clockMs)
 		}
 
-		u.GPUSeconds = float64(gpus) * (clockMs - absentMs) / 1000
+		use.GPUSeconds = float64(gpus) * (clockMs - absentMs) / 1000
 		*usage = roleUsage{
 			usage.workers + 1,
 			usage.gpus + gpus,
@@ -192,7 +192,7 @@ func (f *fleetRun) addGPUTime(run *metrics.Run, clockMs float64) {
 		}
 	}
 
-	run.DecodeFleet, run.PrefillFleet = decode.fleet(clockMs), prefill.fleet(clockMs)
+	run.DecodeFleet, run.PrefillFleet = decode.toFleet(clockMs), prefill.toFleet(clockMs)
 }
 
 // roleUsage accumulates the usage of all prefill or all decode instances.
@@ -201,9 +201,9 @@ type roleUsage struct {
 	absentGPUMs   float64
 }
 
-// fleet describes the instances. If their GPUs do not divide evenly among them, each GPU
+// toFleet describes the instances. If their GPUs do not divide evenly among them, each GPU
 // counts as a worker, so that the GPU-hours are right.
-func (r roleUsage) fleet(clockMs float64) metrics.Fleet {
+func (r roleUsage) toFleet(clockMs float64) metrics.Fleet {
 	if r.workers == 0 {
 		return metrics.Fleet{}
 	}
@@ -220,13 +220,13 @@ func (r roleUsage) fleet(clockMs float64) metrics.Fleet {
 
 // priceSteadyLoad takes the cost of tokens from the measured rates, if Reprise added a start and an end
 // to the load. The fleet is mostly idle in those, and a real one has neither.
-func priceSteadyLoad(s *metrics.Summary, clockMs float64) {
-	if s.Load.Users == nil && s.Load.Assumed == nil {
+func priceSteadyLoad(summary *metrics.Summary, clockMs float64) {
+	if summary.Load.Users == nil && summary.Load.Assumed == nil {
 		return
 	}
-	if s.Measured.Calls == 0 { // the run ended in its warm-up
-		s.Scaling.PerMillionOutputTokens = nil
-		s.Scaling.PerMillionTokens = nil
+	if summary.Measured.Calls == 0 { // the run ended in its warm-up
+		summary.Scaling.PerMillionOutputTokens = nil
+		summary.Scaling.PerMillionTokens = nil
 	}
 
 	// The cost was spread over the mean token rate of the whole run. Spread it over the measured rate instead.
@@ -241,8 +241,8 @@ func priceSteadyLoad(s *metrics.Summary, clockMs float64) {
 		}
 	}
 
-	rescale(s.Scaling.PerMillionOutputTokens, s.OutputTokens, s.OutputRate)
-	rescale(s.Scaling.PerMillionTokens, s.InputTokens+s.OutputTokens, s.TotalRate)
+	rescale(summary.Scaling.PerMillionOutputTokens, summary.OutputTokens, summary.OutputRate)
+	rescale(summary.Scaling.PerMillionTokens, summary.InputTokens+summary.OutputTokens, summary.TotalRate)
 }
 
 // summarize adds size, cost and faults to a summary.

@@ -49,8 +49,8 @@ func TestGPUTimeCoversOnlyTheLifeOfEachInstance(t *testing.T) {
 	expect.Same(t, "GPU seconds", []float64{facts.Uses[0].GPUSeconds, facts.Uses[1].GPUSeconds, facts.Uses[2].GPUSeconds}, []float64{40, 12, 6})
 	expect.Same(t, "prefill", facts.PrefillFleet, metrics.Fleet{WorkerSeconds: 10, GPUs: 4})
 	expect.Same(t, "decode", facts.DecodeFleet, metrics.Fleet{WorkerSeconds: 9, GPUs: 2})
-	expect.Same(t, "unequal instances", roleUsage{workers: 2, gpus: 3, absentGPUMs: 5000}.fleet(10_000), metrics.Fleet{WorkerSeconds: 25, GPUs: 1})
-	expect.Same(t, "none", roleUsage{}.fleet(10_000), metrics.Fleet{})
+	expect.Same(t, "unequal instances", roleUsage{workers: 2, gpus: 3, absentGPUMs: 5000}.toFleet(10_000), metrics.Fleet{WorkerSeconds: 25, GPUs: 1})
+	expect.Same(t, "none", roleUsage{}.toFleet(10_000), metrics.Fleet{})
 }
 
 func TestASteadyLoadIsPricedByItsMeasuredRates(t *testing.T) {

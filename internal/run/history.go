@@ -24,8 +24,8 @@ func (p *Plan) StartsWarm(t trace.Trace) bool {
 // the router and the caches, so the log's opening runs first with all of them cached, and shows how often
 // the later turns hit on this fleet (docs/design/logs.md 1).
 func (s *Simulation) measureHistories(ctx context.Context) error {
-	p := *s.original.plan
-	if !p.StartsWarm(s.original.trace) || s.options.isHistoryCached != nil {
+	plan := *s.original.plan
+	if !plan.StartsWarm(s.original.trace) || s.options.isHistoryCached != nil {
 		return nil
 	}
 
@@ -35,9 +35,9 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 		return err
 	}
 
-	p.SLA = nil
-	p.Window = metrics.Window{}
-	p.Faults = nil
+	plan.SLA = nil
+	plan.Window = metrics.Window{}
+	plan.Faults = nil
 
 	var lookups []historyLookup
 	histories := map[string]*trace.History{}
@@ -54,7 +54,7 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 
 	// The opening may not run alone, as when a small scale keeps none of its sessions. Then nothing shows that
 	// histories would hit, and the run itself reports any error that is also its own.
-	if _, err := Rows(ctx, &p, opening, options); err == nil {
+	if _, err := Rows(ctx, &plan, opening, options); err == nil {
 		s.options.isHistoryCached = historyHitRule(reusesOf(lookups, spanMs))
 	}
 	return nil

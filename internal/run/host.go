@@ -68,22 +68,22 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 	cache.L1Blocks = HostBlocks(&p.Deployment, &cache, max(p.Engine.DPSize, p.replicasPerInstance))
 	tokenBytes, resumeBytes := p.StoredBytes()
 
-	t := cluster.Tiers(&cache, &plan.MetaStore, p.Engine.BlockSize, tokenBytes)
-	t.Wires.SeparateLoads = plan.SeparateLoads
-	t.Store = p.storeSetup(&cache)
-	t.KeepsOutputs = p.underSGLang()
-	t.KeepsHits = p.UnderVLLM()
+	tiers := cluster.Tiers(&cache, &plan.MetaStore, p.Engine.BlockSize, tokenBytes)
+	tiers.Wires.SeparateLoads = plan.SeparateLoads
+	tiers.Store = p.storeSetup(&cache)
+	tiers.KeepsOutputs = p.underSGLang()
+	tiers.KeepsHits = p.UnderVLLM()
 
 	if cache.Host() && cache.WritesBack() { // the host drops what the GPU has first, so the two add up
-		t.DeviceBlocks = deviceBlocks(&p.Engine)
-		t.HostBlocks = min(t.HostBlocks+t.DeviceBlocks, math.MaxInt32)
+		tiers.DeviceBlocks = deviceBlocks(&p.Engine)
+		tiers.HostBlocks = min(tiers.HostBlocks+tiers.DeviceBlocks, math.MaxInt32)
 	}
 	if resumeBytes > 0 {
-		t.Wires.ResumeBlocks, t.Split =
-			int32(min(math.Ceil(resumeBytes/t.Wires.BlockBytes), 1<<30)),
+		tiers.Wires.ResumeBlocks, tiers.Split =
+			int32(min(math.Ceil(resumeBytes/tiers.Wires.BlockBytes), 1<<30)),
 			p.TokenBytes()/tokenBytes
 	}
-	return t
+	return tiers
 }
 
 // underSGLang reports whether the pool follows SGLang's own rules, and so those of HiCache.

@@ -31,31 +31,31 @@ type ImageCalls struct {
 }
 
 // Add counts a request, if it has images.
-func (c *ImageCalls) Add(r *metrics.Row) {
-	if r.Images == nil {
+func (c *ImageCalls) Add(row *metrics.Row) {
+	if row.Images == nil {
 		return
 	}
 
 	c.calls++
-	if r.Images.Tokens == 0 {
+	if row.Images.Tokens == 0 {
 		c.unsizedCalls++
 		return
 	}
 
-	c.images += int64(r.Images.Count)
-	c.tokens += int64(r.Images.Tokens)
-	if r.Images.HostMs == 0 {
+	c.images += int64(row.Images.Count)
+	c.tokens += int64(row.Images.Tokens)
+	if row.Images.HostMs == 0 {
 		return
 	}
 
-	instance := r.Instance
-	if r.Handoff != nil {
-		instance = r.Handoff.PrefillInstance
+	instance := row.Instance
+	if row.Handoff != nil {
+		instance = row.Handoff.PrefillInstance
 	}
 	if c.hostMsByInstance == nil {
 		c.hostMsByInstance = map[int32]float64{}
 	}
-	c.hostMsByInstance[instance] += r.Images.HostMs
+	c.hostMsByInstance[instance] += row.Images.HostMs
 }
 
 // Priced reports whether some images took time on a host.
@@ -65,14 +65,14 @@ func (c *ImageCalls) Priced() bool { return c.hostMsByInstance != nil }
 const hostBoundUtilization = 0.7
 
 // Findings says how a pool timed the images of a run that had totalCalls calls and lasted clockMs.
-func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findings *metrics.Findings) {
-	if c.calls == 0 || p.Role == metrics.DecodePool {
+func (c *ImageCalls) Findings(pool *Pool, totalCalls int64, clockMs float64, findings *metrics.Findings) {
+	if c.calls == 0 || pool.Role == metrics.DecodePool {
 		return
 	}
 
-	model := p.imageModel()
+	model := pool.imageModel()
 	if model == nil {
-		reason, remedy := p.whyNoImages()
+		reason, remedy := pool.whyNoImages()
 		findings.AddAtMost(metrics.WeightOfShare(c.calls, totalCalls), "images",
 			"The images in %s of the requests count as text, which can double the throughput, because %s: %s.",
 			human.Percent(float64(c.calls)/float64(totalCalls)), reason, remedy)
@@ -89,9 +89,9 @@ func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findin
 		return
 	}
 
-	if p.Vision().Family == "" {
+	if pool.Vision().Family == "" {
 		findings.Add("images", "It is not known how %s cuts images into patches, so Qwen3-VL's way is assumed: %s.",
-			p.ModelName(),
+			pool.ModelName(),
 			advice.On("trace.image_size", "give --image-size in tokens, and check the TTFT of one request"))
 	}
 
@@ -101,7 +101,7 @@ func (c *ImageCalls) Findings(p *Pool, totalCalls int64, clockMs float64, findin
 		maps.Values(c.hostMsByInstance),
 	))/clockMs/float64(model.Queues))
 	cost := fmt.Sprintf("An image of %s tokens takes %s of host time%s",
-		human.Short(tokensPerImage), human.Duration(tokensPerImage*(model.QueueMs+model.UnpackMs)), p.imageBasis())
+		human.Short(tokensPerImage), human.Duration(tokensPerImage*(model.QueueMs+model.UnpackMs)), pool.imageBasis())
 	if utilization > hostBoundUtilization {
 		findings.Add("images",
 			"The CPU limits the instances: one preprocessed images for %.0f %% of the run, so more and smaller instances help, and more GPUs in each do not. %s.",

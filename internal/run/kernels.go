@@ -14,34 +14,34 @@ import (
 
 // missingPeakFindings names a peak FLOPS value that the weights need and a GPU file lacks, although its generation has
 // it.
-func missingPeakFindings(p *Pool, findings *metrics.Findings) {
-	if p.GPU == nil || !p.UsesRoofline() {
+func missingPeakFindings(pool *Pool, findings *metrics.Findings) {
+	if pool.GPU == nil || !pool.UsesRoofline() {
 		return
 	}
 
 	// An unchanged GPU of the catalogue needs no check.
-	if listed, _ := hardware.Find(p.GPU.Name); reflect.DeepEqual(listed, *p.GPU) {
+	if listed, _ := hardware.Find(pool.GPU.Name); reflect.DeepEqual(listed, *pool.GPU) {
 		return
 	}
 
 	peaks := map[precision.Unit]float64{
-		precision.FP8Unit:  p.GPU.FP8,
-		precision.FP4Unit:  p.GPU.FP4,
-		precision.INT8Unit: p.GPU.INT8,
+		precision.FP8Unit:  pool.GPU.FP8,
+		precision.FP4Unit:  pool.GPU.FP4,
+		precision.INT8Unit: pool.GPU.INT8,
 	}
 	columns := map[precision.Unit]string{
 		precision.FP8Unit:  "fp8_tflops",
 		precision.FP4Unit:  "fp4_tflops",
 		precision.INT8Unit: "int8_tops",
 	}
-	for _, format := range p.Sharded.Weights {
-		siblingHasIt := func(g hardware.GPU) bool { return g.Generation == p.GPU.Generation && g.Multiplies(format) }
+	for _, format := range pool.Sharded.Weights {
+		siblingHasUnit := func(g hardware.GPU) bool { return g.Generation == pool.GPU.Generation && g.Multiplies(format) }
 		if peak, optional := peaks[format.Unit]; optional &&
 			peak == 0 &&
-			slices.ContainsFunc(hardware.All(), siblingHasIt) {
+			slices.ContainsFunc(hardware.All(), siblingHasUnit) {
 			findings.Add("missing_peak",
 				"%s has no %s, so such weights are simulated at its bf16 peak FLOPS, although other %s GPUs are faster: add that column, as in reprise catalog gpus --csv.",
-				p.Latency.GPU, columns[format.Unit], p.GPU.Generation)
+				pool.Latency.GPU, columns[format.Unit], pool.GPU.Generation)
 		}
 	}
 }

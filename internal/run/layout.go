@@ -39,7 +39,7 @@ func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
 
 // layoutFindings says how the cache of a model with windows or states differs from the real one.
 func layoutFindings(plan *Plan, p *Pool, findings *metrics.Findings) {
-	e, d := &p.Engine, p.Sharded
+	e, sharded := &p.Engine, p.Sharded
 	readsPrefixes := func() bool {
 		return (routing.New(p.routerSettings(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0
 	}
@@ -49,30 +49,30 @@ func layoutFindings(plan *Plan, p *Pool, findings *metrics.Findings) {
 	case grouped && !e.Layout.Has(capacity.Full) && (plan.Cache.Tiered() || readsPrefixes()):
 		findings.Add("approximate_cache",
 			"%s has no full attention, so cache tiers and the meta store follow its sliding-window or Mamba layers, and miss a prefix whose beginning is not cached: the prefix cache hit rate may be too low.",
-			d.Model.Name)
+			sharded.Model.Name)
 	case grouped && plan.Cache.Remote():
 		findings.Add("approximate_cache",
 			"An instance is assumed to keep the sliding-window or Mamba caches of %s for other instances as long as the blocks before them: the remote hit rate may be too high.",
-			d.Model.Name)
+			sharded.Model.Name)
 	}
 }
 
 // reservedFinding describes the approximation of the scheme [capacity.Reserved].
 func reservedFinding(p *Pool, findings *metrics.Findings) {
-	e, d := &p.Engine, p.Sharded
+	e, sharded := &p.Engine, p.Sharded
 	how := "all layers keep every token"
 	if memory := p.Memory; memory != nil && memory.States > 0 {
 		how = fmt.Sprintf("%.1f GB are set aside for %d requests (engine.max_num_seqs)",
 			memory.States/1e9, e.MaxNumSeqs)
 	}
-	if n := capacity.HybridBlock(d, p.Stated().BlockSize) * e.DCP(); n > e.BlockSize && p.UnderVLLM() {
+	if n := capacity.HybridBlock(sharded, p.Stated().BlockSize) * e.DCP(); n > e.BlockSize && p.UnderVLLM() {
 		how += fmt.Sprintf(", blocks have %d tokens instead of vLLM's %d", e.BlockSize, n)
 	}
 
 	text := fmt.Sprintf("The sliding-window or Mamba layers of %s are approximated under %s: %s, and a prefix counts as cached even where the server would have dropped those layers' state, so the prefix cache hit rate may be too high and capacity too low.",
-		d.Model.Name, e.Rules, how)
+		sharded.Model.Name, e.Rules, how)
 	finding := metrics.Finding{Code: "approximate_cache", Text: text}
-	if capacity.Grouped.For(d) == capacity.Grouped && e.Rules == "vllm-0.32" {
+	if capacity.Grouped.For(sharded) == capacity.Grouped && e.Rules == "vllm-0.32" {
 		finding.Advice = advice.On("engine.rules", "compare with --set engine.rules=vllm")
 		finding.Text += fmt.Sprintf(" The newest vLLM's cache is modelled: %s.", finding.Advice)
 	}

@@ -66,17 +66,17 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 
 // minBacklog returns the least number of tasks that are open when the last one arrives, or 0 if that is not
 // known. It lets every batch be full and every pass be the fastest.
-func minBacklog(p *Plan, r *trace.Report) float64 {
-	if p.Arrival.Mode != workload.ModeTrace ||
-		p.Arrival.Capped() ||
-		p.Arrival.Speedup != 1 ||
-		r.Untimed > 0 {
+func minBacklog(plan *Plan, report *trace.Report) float64 {
+	if plan.Arrival.Mode != workload.ModeTrace ||
+		plan.Arrival.Capped() ||
+		plan.Arrival.Speedup != 1 ||
+		report.Untimed > 0 {
 		return 0
 	}
 
 	var slots float64
-	for i := range p.Pools {
-		pool := &p.Pools[i]
+	for i := range plan.Pools {
+		pool := &plan.Pools[i]
 		mayBeFaster := pool.Sharded == nil || pool.Scaling.Policy != fleet.None ||
 			pool.Engine.Speculative != nil || pool.Latency.Speedup > 1
 		if mayBeFaster {
@@ -85,8 +85,8 @@ func minBacklog(p *Plan, r *trace.Report) float64 {
 		slots += float64(pool.Instances * pool.Engine.DPSize * pool.Engine.MaxNumSeqs)
 	}
 
-	maxServedTokens := slots * (r.LastMs - r.FirstMs) / fastestPassMs
-	return float64(r.Tasks) * max(0, 1-maxServedTokens/float64(max(r.OutputTokens, 1)))
+	maxServedTokens := slots * (report.LastMs - report.FirstMs) / fastestPassMs
+	return float64(report.Tasks) * max(0, 1-maxServedTokens/float64(max(report.OutputTokens, 1)))
 }
 
 // LikelyBytes estimates the memory of a run whose fleet falls behind. In a batch job, every call waits.

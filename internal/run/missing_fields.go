@@ -10,11 +10,11 @@ import (
 )
 
 // missingFieldFindings names the policies that order requests by something that the trace lacks.
-func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) error {
+func missingFieldFindings(plan *Plan, t trace.Trace, findings *metrics.Findings) error {
 	var priorityKeys []string
 	var priorityPool *Pool // one that has such a policy
-	for i := range p.Pools {
-		e := &p.Pools[i].Engine
+	for i := range plan.Pools {
+		e := &plan.Pools[i].Engine
 		sglang := e.Backend == "sglang"
 		for _, policy := range []struct {
 			applies bool
@@ -25,9 +25,9 @@ func missingFieldFindings(p *Plan, t trace.Trace, findings *metrics.Findings) er
 			{sglang && e.SGLang.EvictionPolicy == "priority", "engine.sglang.radix_eviction_policy=priority"},
 			{sglang && e.SGLang.RetractionPolicy == "priority", "engine.sglang.retraction_policy=priority"},
 		} {
-			if policy.applies && !p.programPrioritizes(&p.Pools[i]) {
+			if policy.applies && !plan.programPrioritizes(&plan.Pools[i]) {
 				priorityKeys = append(priorityKeys, policy.key)
-				priorityPool = &p.Pools[i]
+				priorityPool = &plan.Pools[i]
 			}
 		}
 

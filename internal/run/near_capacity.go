@@ -97,8 +97,8 @@ func (s *Simulation) busiestPeriods() (periods []Variation) {
 	p, utilizations := s.plan, s.observer.pressure.utilizationByWindow
 	scales := func(pool Pool) bool { return pool.Scaling.Policy != fleet.None }
 	isFixed := p.Faults == nil && !slices.ContainsFunc(p.Pools, scales)
-	length := len(utilizations) / parts
-	if length < minWindows ||
+	numWindows := len(utilizations) / parts
+	if numWindows < minWindows ||
 		len(utilizations) > maxWindows ||
 		!isFixed ||
 		!s.trace.Report().Independent ||
@@ -110,22 +110,22 @@ func (s *Simulation) busiestPeriods() (periods []Variation) {
 	// Clearing the busiest period lets the second round find the next busiest.
 	remaining := slices.Clone(utilizations)
 	for range 2 {
-		first := busiestStart(remaining, length)
-		clear(remaining[first : first+length])
+		first := busiestStart(remaining, numWindows)
+		clear(remaining[first : first+numWindows])
 		periods = append(periods, Variation{
 			FromMs: float64(first) * pressureWindowMs,
-			SpanMs: float64(first+length) * pressureWindowMs,
+			SpanMs: float64(first+numWindows) * pressureWindowMs,
 		})
 	}
 	return periods
 }
 
 // busiestStart returns the index at which the busiest sequence of length windows begins.
-func busiestStart(utilizations []float64, length int) (first int) {
+func busiestStart(utilizations []float64, numWindows int) (first int) {
 	maxSum := 0.0
-	for from := range len(utilizations) - length + 1 {
+	for from := range len(utilizations) - numWindows + 1 {
 		sum := 0.0
-		for _, u := range utilizations[from : from+length] {
+		for _, u := range utilizations[from : from+numWindows] {
 			sum += float64(u * u * u * u) // a high peak outweighs a long plateau
 		}
 		if sum > maxSum {
@@ -253,42 +253,42 @@ func newLoadPressure(plan *Plan) *loadPressure {
 }
 
 // add records a request. Requests come in order of arrival.
-func (p *loadPressure) add(r *metrics.Row) {
+func (p *loadPressure) add(row *metrics.Row) {
 	p.numCalls++
 	if p.numCalls == 1 {
-		p.firstArrivalMs = r.ArrivalMs
+		p.firstArrivalMs = row.ArrivalMs
 	}
 
-	if r.Bucket < 0 || !(r.FirstMs >= r.AdmitMs) {
+	if row.Bucket < 0 || !(row.FirstMs >= row.AdmitMs) {
 		return
 	}
 
-	ratio := (r.AdmitMs - p.firstArrivalMs) / (r.ArrivalMs - p.firstArrivalMs + lateWaitMs)
+	ratio := (row.AdmitMs - p.firstArrivalMs) / (row.ArrivalMs - p.firstArrivalMs + lateWaitMs)
 	p.lateHistogram[int(min(max(ratio/lateStep, 0), lateSteps-1))]++
 
-	b := &p.buckets[r.Bucket]
-	if r.ArrivalMs >= b.windowStartMs+pressureWindowMs {
-		p.peakUtilization = max(p.peakUtilization, b.windowBusyMs/pressureWindowMs)
-		b.windowStartMs = r.ArrivalMs
-		b.windowBusyMs = 0
+	bucket := &p.buckets[row.Bucket]
+	if row.ArrivalMs >= bucket.windowStartMs+pressureWindowMs {
+		p.peakUtilization = max(p.peakUtilization, bucket.windowBusyMs/pressureWindowMs)
+		bucket.windowStartMs = row.ArrivalMs
+		bucket.windowBusyMs = 0
 	}
-	b.lastArrivalMs = r.ArrivalMs
+	bucket.lastArrivalMs = row.ArrivalMs
 
 	// A request takes a prefill rank until its first token, and a sequence slot and KV cache until its end.
-	occupancy := 1/b.maxSeqs + float64(r.InputTokens+r.OutputTokens)/b.cacheTokens
-	busyMs := (r.FirstMs-r.AdmitMs)/b.prefillRanks + float64(occupancy*(r.EndMs-r.AdmitMs))
+	occupancy := 1/bucket.maxSeqs + float64(row.InputTokens+row.OutputTokens)/bucket.cacheTokens
+	busyMs := (row.FirstMs-row.AdmitMs)/bucket.prefillRanks + float64(occupancy*(row.EndMs-row.AdmitMs))
 
-	b.windowBusyMs += busyMs
-	b.totalBusyMs += busyMs
-	b.occupancyMs += float64(occupancy * (r.EndMs - r.AdmitMs))
-	b.waitMs += r.AdmitMs - r.ArrivalMs
-	b.prefillMs += r.FirstMs - r.AdmitMs
+	bucket.windowBusyMs += busyMs
+	bucket.totalBusyMs += busyMs
+	bucket.occupancyMs += float64(occupancy * (row.EndMs - row.AdmitMs))
+	bucket.waitMs += row.AdmitMs - row.ArrivalMs
+	bucket.prefillMs += row.FirstMs - row.AdmitMs
 	if p.tracksBacklogs {
-		b.addBacklog(r)
+		bucket.addBacklog(row)
 	}
 
-	p.serviceMs += r.EndMs - r.AdmitMs
-	window := int(min((r.ArrivalMs-p.firstArrivalMs)/pressureWindowMs, maxWindows))
+	p.serviceMs += row.EndMs - row.AdmitMs
+	window := int(min((row.ArrivalMs-p.firstArrivalMs)/pressureWindowMs, maxWindows))
 	p.utilizationByWindow = append(p.utilizationByWindow,
 		make([]float64, max(0, window+1-len(p.utilizationByWindow)))...)
 	p.utilizationByWindow[window] += busyMs / pressureWindowMs

@@ -26,32 +26,32 @@ type observer struct {
 const reportEvery = 512
 
 // Row implements [simulate.Observer].
-func (o *observer) Row(n int32, r *metrics.Row) error {
+func (o *observer) Row(index int32, row *metrics.Row) error {
 	if o.tally != nil {
-		o.fleet.faultImpact.Row(r)
-		o.callStats.add(r)
-		if err := o.tally.Add(r); err != nil {
+		o.fleet.faultImpact.Row(row)
+		o.callStats.add(row)
+		if err := o.tally.Add(row); err != nil {
 			return err
 		}
 	}
 	if o.pressure != nil {
-		o.pressure.add(r)
+		o.pressure.add(row)
 	}
 	if o.tasks != nil {
-		if err := o.tasks.Add(r, r.LastMs-r.AdmitMs); err != nil {
+		if err := o.tasks.Add(row, row.LastMs-row.AdmitMs); err != nil {
 			return err
 		}
 	}
 	if o.options.Row != nil {
-		o.options.Row(r)
+		o.options.Row(row)
 	}
 
-	ended := int(n) + 1
+	ended := int(index) + 1
 	reportsProgress := o.options.Progress != nil && o.expectedCalls > 0
 	if reportsProgress && (ended%reportEvery == 0 || ended == o.expectedCalls) {
 		o.options.Progress(ended, o.expectedCalls)
 	}
-	return o.files.Row(r)
+	return o.files.Row(row)
 }
 
 // Gaps implements [simulate.Observer].

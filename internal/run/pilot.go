@@ -30,25 +30,25 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 		endlessS = 1e8
 	)
 
-	p := *s.original.plan
-	slots := p.assumedSlots()
-	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
-	hasWindow := p.Window.WarmUp != nil && p.Window.Seconds != nil
+	plan := *s.original.plan
+	slots := plan.assumedSlots()
+	hasDuration := plan.Arrival.Profile != nil && plan.Arrival.Profile.DurationS != nil
+	hasWindow := plan.Window.WarmUp != nil && plan.Window.Seconds != nil
 	// A later window could lie beyond a limit, or beyond the faults that it is meant to show.
-	endsEarly := p.Limits.Requests != nil &&
-		(p.Arrival.Users == nil || *p.Limits.Requests < frommeans.MinClosedLoopCalls(slots))
-	hasFixedTimes := p.Limits.MaxSimTimeMs != nil || endsEarly || len(p.Faults) > 0
+	endsEarly := plan.Limits.Requests != nil &&
+		(plan.Arrival.Users == nil || *plan.Limits.Requests < frommeans.MinClosedLoopCalls(slots))
+	hasFixedTimes := plan.Limits.MaxSimTimeMs != nil || endsEarly || len(plan.Faults) > 0
 	if slots == 0 || hasDuration || hasWindow || hasFixedTimes {
 		return 0, 0
 	}
 
 	// The pilot starts all slots at once, and ends after a number of calls instead of a duration.
-	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}
-	p.Arrival.Profile = &workload.Profile{DurationS: new(endlessS)}
-	p.Arrival.RampS = 0
-	p.Limits.Requests = new(max(minCalls, int(rounds*slots)))
-	p.SLA = withoutTaskBounds(p.SLA)
-	if workload.CheckCopies(s.original.trace.Report(), p.Arrival, workload.Limits{}) != nil {
+	plan.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}
+	plan.Arrival.Profile = &workload.Profile{DurationS: new(endlessS)}
+	plan.Arrival.RampS = 0
+	plan.Limits.Requests = new(max(minCalls, int(rounds*slots)))
+	plan.SLA = withoutTaskBounds(plan.SLA)
+	if workload.CheckCopies(s.original.trace.Report(), plan.Arrival, workload.Limits{}) != nil {
 		return 0, 0
 	}
 
@@ -65,7 +65,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 			rejected++
 		}
 	}
-	if _, err := Rows(ctx, &p, s.original.trace, options); err != nil || len(arrivalsMs) == 0 {
+	if _, err := Rows(ctx, &plan, s.original.trace, options); err != nil || len(arrivalsMs) == 0 {
 		return 0, 0
 	}
 
@@ -114,25 +114,25 @@ func withoutTaskBounds(sla *metrics.SLA) *metrics.SLA {
 // that start together have their prompts on all ranks at once, so a benchmark hides that wait.
 func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary) {
 	const rounds = 3
-	p := *s.original.plan
-	slots := p.assumedSlots()
-	isSteady := slots > 0 && p.Arrival.Users == nil && !summary.Load.IsJob()
+	plan := *s.original.plan
+	slots := plan.assumedSlots()
+	isSteady := slots > 0 && plan.Arrival.Users == nil && !summary.Load.IsJob()
 	if wait := summary.RankWait; !isSteady || wait == nil || wait.Share <= 0.5 {
 		return
 	}
 
 	// The benchmark sends a fixed number of equal requests, and starts all slots at once.
-	p.Assumed = new(*p.Assumed)
-	p.Assumed.Spread = 0
-	p.Arrival.Profile = nil
-	p.Arrival.RampS = 0
-	p.Window = metrics.Window{}
-	p.Limits = workload.Limits{Requests: new(int(rounds * slots))}
-	p.SLA = withoutTaskBounds(p.SLA)
-	p.Faults = nil
+	plan.Assumed = new(*plan.Assumed)
+	plan.Assumed.Spread = 0
+	plan.Arrival.Profile = nil
+	plan.Arrival.RampS = 0
+	plan.Window = metrics.Window{}
+	plan.Limits = workload.Limits{Requests: new(int(rounds * slots))}
+	plan.SLA = withoutTaskBounds(plan.SLA)
+	plan.Faults = nil
 
 	var tokens, endMs float64
-	_, err := Rows(ctx, &p, s.original.trace, Options{
+	_, err := Rows(ctx, &plan, s.original.trace, Options{
 		Workers: s.options.Workers,
 		Row: func(r *metrics.Row) {
 			tokens += float64(r.OutputTokens)

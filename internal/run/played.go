@@ -18,26 +18,26 @@ type PlayedWorkload struct {
 // Play returns what a run of the plan plays. It simulates only if the slowdown has a bound, or if the
 // run repeats its trace, because the number of rounds then depends on its speed.
 func Play(ctx context.Context, p *Plan, t trace.Trace) (played PlayedWorkload, err error) {
-	s, err := NewContext(ctx, p, t, Options{Workers: 1, rowsOnly: true})
+	sim, err := NewContext(ctx, p, t, Options{Workers: 1, rowsOnly: true})
 	if err != nil {
 		return played, err
 	}
 
 	if p.SLA != nil && p.SLA.Slowdown != nil {
-		err = s.measureAlone(ctx)
-		played.Alone = s.driver.Unloaded(s.unloadedMakespans)
+		err = sim.measureAlone(ctx)
+		played.Alone = sim.driver.Unloaded(sim.unloadedMakespans)
 		played.Runs++
 	}
-	if err == nil && s.driver.Profile() != nil {
-		_, err = s.newLoop().Run(ctx)
+	if err == nil && sim.driver.Profile() != nil {
+		_, err = sim.newLoop().Run(ctx)
 		played.Runs++
 	}
 
-	played.Trace = s.driver.Trace()
+	played.Trace = sim.driver.Trace()
 	if played.Runs > 0 {
 		err = cmp.Or(ctx.Err(), err)
 	}
-	return played, errors.Join(err, s.close())
+	return played, errors.Join(err, sim.close())
 }
 
 // StoreMs returns the time that a pass of the pool waits for each prompt token to reach the host memory.

@@ -83,23 +83,23 @@ func faultsOnReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo
 const smallChunkTokens = 1024
 
 // rankFindings says where the ranks or stages of a pool are slower than they need be.
-func rankFindings(p *Pool, findings *metrics.Findings) {
-	e := &p.Engine
-	if p.IndependentRanks() {
+func rankFindings(pool *Pool, findings *metrics.Findings) {
+	e := &pool.Engine
+	if pool.IndependentRanks() {
 		findings.Add("lock_step",
 			"Under vLLM the data-parallel ranks of a dense model are independent, but here they step together, because requests, a schedule or clients rely on their numbers: times are too long, %s.",
 			advice.On("engine.dp_size", "so use %d times the instances with engine.dp_size=1", e.DPSize))
 	}
-	if p.Latency.Pipeline > 1 && e.Backend == "sglang" && e.Rules == engine.Reference.Name {
+	if pool.Latency.Pipeline > 1 && e.Backend == "sglang" && e.Rules == engine.Reference.Name {
 		findings.Add("lock_step",
 			"This version of the scheduler runs one batch at a time, so all but one of the %d pipeline stages idle: %s.",
-			p.Latency.Pipeline, advice.On("engine.rules", "use engine.rules=sglang"))
+			pool.Latency.Pipeline, advice.On("engine.rules", "use engine.rules=sglang"))
 	}
 
-	if e.DPSize <= 1 || p.Latency.GPU == "" || p.Role == metrics.DecodePool {
+	if e.DPSize <= 1 || pool.Latency.GPU == "" || pool.Role == metrics.DecodePool {
 		return
 	}
-	chunk := p.TokenBudget() / e.DPSize
+	chunk := pool.TokenBudget() / e.DPSize
 	if e.Backend == "sglang" && e.EnableChunkedPrefill && chunk > 0 && chunk < smallChunkTokens {
 		findings.Add("small_chunks",
 			"SGLang divides its prefill chunk among %d data-parallel ranks, so each computes only %d prompt tokens in a forward pass, which is slow: %s.",
@@ -107,7 +107,7 @@ func rankFindings(p *Pool, findings *metrics.Findings) {
 			advice.On("engine.sglang.chunked_prefill_size",
 				"raise engine.sglang.chunked_prefill_size if your server does"))
 	}
-	if e.Backend == "trtllm" && p.Role == metrics.Aggregated && !e.TRTLLM.AttentionDP.EnableBalance {
+	if e.Backend == "trtllm" && pool.Role == metrics.Aggregated && !e.TRTLLM.AttentionDP.EnableBalance {
 		findings.Add("unbalanced_ranks",
 			"All %d data-parallel ranks wait whenever one computes a prompt, as by TensorRT-LLM's default: %s.",
 			e.DPSize,

@@ -85,23 +85,23 @@ type service struct {
 }
 
 // newService checks a plan. Its instances are made by [service.start].
-func newService(p *Plan, o Options) (s *service, err error) {
+func newService(plan *Plan, options Options) (s *service, err error) {
 	s = &service{
-		plan:            new(*p),
-		options:         o,
+		plan:            new(*plan),
+		options:         options,
 		expertIDsByPool: map[*Pool]*moe.Recording{},
 		pairs:           map[*Pool]*cluster.Pair{},
 	}
-	s.plan.Pools = slices.Clone(p.Pools)
+	s.plan.Pools = slices.Clone(plan.Pools)
 	if err := s.plan.BuildModels(); err != nil {
 		return nil, err
 	}
 
-	if !o.rowsOnly {
+	if !options.rowsOnly {
 		s.findings = planFindings(s.plan)
 	}
-	if p.Program != nil {
-		s.program = p.Program.NewProcess(p.ProgramKeys, p.Seed, o.PolicyLog)
+	if plan.Program != nil {
+		s.program = plan.Program.NewProcess(plan.ProgramKeys, plan.Seed, options.PolicyLog)
 		s.closers = append(s.closers, s.program.Close)
 	}
 
@@ -206,69 +206,69 @@ func (s *service) newBuckets() error {
 }
 
 // newCluster builds a pool's instances and router.
-func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cluster, error) {
-	router := p.routerSettings()
+func (s *service) newCluster(pool *Pool, shared *cluster.ServiceSetup) (*cluster.Cluster, error) {
+	router := pool.routerSettings()
 	setup := cluster.Setup{
-		Placement:       s.newPlacement(p),
+		Placement:       s.newPlacement(pool),
 		Router:          &router,
-		BlockSize:       p.Engine.BlockSize,
+		BlockSize:       pool.Engine.BlockSize,
 		Ledger:          s.ledger,
-		Price:           p.prefillPredictor(),
-		Environment:     cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
+		Price:           pool.prefillPredictor(),
+		Environment:     cluster.Environment(&pool.Engine, pool.Model, uint64(s.plan.Seed)),
 		Transfers:       s.options.Transfers,
 		Blocks:          s.options.Blocks,
-		Images:          p.imageModel(),
-		DefaultPriority: p.Facts.DefaultPriority,
+		Images:          pool.imageModel(),
+		DefaultPriority: pool.Facts.DefaultPriority,
 	}
 	if _, ok := setup.Placement.(routing.Scheduler); ok {
 		s.hasScheduler = true
 	}
-	if p.Role != metrics.DecodePool { // a request passes the front end once
-		setup.FrontMs, setup.Front = p.Latency.Front(p.Model), p.Latency.VaryingFront(p.Model)
+	if pool.Role != metrics.DecodePool { // a request passes the front end once
+		setup.FrontMs, setup.Front = pool.Latency.Front(pool.Model), pool.Latency.VaryingFront(pool.Model)
 	}
 
 	// Routers and observers of cached prefixes need the meta store, even if the cache has no lower tier.
 	prefixNeeds := (setup.Placement.Needs() | shared.Router.Needs()) & routing.Prefixes
-	if cache := p.cacheSettings(s.plan); cache.Tiered() ||
+	if cache := pool.cacheSettings(s.plan); cache.Tiered() ||
 		prefixNeeds != 0 ||
 		shared.Log != nil ||
 		s.options.Blocks != nil {
-		setup.Tiers = p.tierSettings(s.plan)
+		setup.Tiers = pool.tierSettings(s.plan)
 	}
 
-	instances := make([]*cluster.Instance, p.Instances)
+	instances := make([]*cluster.Instance, pool.Instances)
 	for i := range instances {
-		instances[i] = s.newInstance(p, int32(i))
+		instances[i] = s.newInstance(pool, int32(i))
 	}
 	return cluster.NewBucket(instances, setup)
 }
 
 // newInstance creates an idle instance of a pool.
-func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
-	rules, _ := p.Engine.RuleSet() // without a rule set, all work is timed
-	settings := p.Engine
-	settings.Stages, settings.PricedWindow = p.Latency.Pipeline, latency.Window(p.Model)
-	e := cluster.Equipment{
+func (s *service) newInstance(pool *Pool, id int32) *cluster.Instance {
+	rules, _ := pool.Engine.RuleSet() // without a rule set, all work is timed
+	settings := pool.Engine
+	settings.Stages, settings.PricedWindow = pool.Latency.Pipeline, latency.Window(pool.Model)
+	equipment := cluster.Equipment{
 		Rank:             engine.NewInstance(&settings, int(id)),
-		BlockSize:        p.Engine.BlockSize,
-		Model:            p.Model,
-		HostMs:           p.Latency.HostUs / 1000,
+		BlockSize:        pool.Engine.BlockSize,
+		Model:            pool.Model,
+		HostMs:           pool.Latency.HostUs / 1000,
 		Ledger:           s.ledger,
-		Pool:             p.Role,
+		Pool:             pool.Role,
 		PricesOwnPhase:   rules.PricesOwnPhase,
 		ChainsFreePasses: rules.ChainsFreePasses,
 		Stages:           settings.Stages,
-		StoreMs:          p.storeMs(s.plan),
-		FreesInStretch:   p.Engine.Layout != nil,
-		Images:           p.imageModel(),
-		MaxImages:        p.Facts.MaxImages,
+		StoreMs:          pool.storeMs(s.plan),
+		FreesInStretch:   pool.Engine.Layout != nil,
+		Images:           pool.imageModel(),
+		MaxImages:        pool.Facts.MaxImages,
 	}
 	if s.options.Engine != nil {
-		s.options.Engine(e.Rank)
+		s.options.Engine(equipment.Rank)
 	}
 
-	e.Passes, e.Singly = s.newPassObserver(p), s.observer.files.LogsPasses()
-	in := newCountingInstance(p.Bucket, id, e, s.expertIDsByPool[p])
+	equipment.Passes, equipment.Singly = s.newPassObserver(pool), s.observer.files.LogsPasses()
+	in := newCountingInstance(pool.Bucket, id, equipment, s.expertIDsByPool[pool])
 	if s.observer.files.NeedsParts() {
 		in.MeasureParts()
 	}

@@ -28,22 +28,22 @@ const prefetchThreshold = 256
 
 // storeSetup returns the pool's shared stores, or nil.
 func (p *Pool) storeSetup(cache *cluster.CacheSettings) *cluster.StoreSetup {
-	s := cache.Store
-	if !s.On() {
+	store := cache.Store
+	if !store.On() {
 		return nil
 	}
 
 	unlimited := math.Inf(1)
 	setup := &cluster.StoreSetup{
-		SharedBy: *cmp.Or(s.SharedBy, new(0)) * max(1, p.replicasPerInstance),
+		SharedBy: *cmp.Or(store.SharedBy, new(0)) * max(1, p.replicasPerInstance),
 		GBps: float64(*cmp.Or(
-			s.GBps,
+			store.GBps,
 			new(setting.Rate(cmp.Or(p.NetworkGBps(), unlimited))),
 		)),
-		TotalGBps: float64(*cmp.Or(s.TotalGBps, new(setting.Rate(unlimited)))),
-		LatencyMs: *cmp.Or(s.LatencyMs, new(1.0)),
+		TotalGBps: float64(*cmp.Or(store.TotalGBps, new(setting.Rate(unlimited)))),
+		LatencyMs: *cmp.Or(store.LatencyMs, new(1.0)),
 	}
-	setup.Blocks, setup.BlocksPerInstance = StoreBlocks(&p.Deployment, s)
+	setup.Blocks, setup.BlocksPerInstance = StoreBlocks(&p.Deployment, store)
 	if p.underSGLang() && cache.Host() {
 		setup.MinBlocks = int32((prefetchThreshold + p.Engine.BlockSize - 1) / p.Engine.BlockSize)
 	}
@@ -51,19 +51,19 @@ func (p *Pool) storeSetup(cache *cluster.CacheSettings) *cluster.StoreSetup {
 }
 
 // summarizeStores adds the metrics and the findings of a pool's shared stores to the summary.
-func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Summary) {
-	p := &s.plan.Pools[pool]
-	cache := p.cacheSettings(s.plan)
-	setup := p.storeSetup(&cache)
+func (s *service) summarizeStores(poolIndex int, clockMs float64, summary *metrics.Summary) {
+	pool := &s.plan.Pools[poolIndex]
+	cache := pool.cacheSettings(s.plan)
+	setup := pool.storeSetup(&cache)
 	if setup == nil {
 		return
 	}
 
-	tokenBytes, _ := p.StoredBytes()
-	blockGiB := tokenBytes * float64(p.Engine.BlockSize) / gib
+	tokenBytes, _ := pool.StoredBytes()
+	blockGiB := tokenBytes * float64(pool.Engine.BlockSize) / gib
 	var busiest cluster.StoreUse
 	total := new(metrics.StorageSummary)
-	for _, u := range s.buckets.StoreUses(int(p.Bucket)) {
+	for _, u := range s.buckets.StoreUses(int(pool.Bucket)) {
 		total.Stores++
 		total.GiB += float64(float64(u.Size) * blockGiB)
 		total.UsedGiB += float64(float64(u.Used) * blockGiB)
@@ -76,7 +76,7 @@ func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Su
 		busiest.SlowPrefetches += u.SlowPrefetches
 	}
 
-	summary.PerBucket[p.Bucket].Storage = total
+	summary.PerBucket[pool.Bucket].Storage = total
 	findings := &summary.Findings
 	if clockMs > 0 {
 		total.LinkBusyShare = min(1, busiest.LinkBusyMs/clockMs)
@@ -86,16 +86,16 @@ func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Su
 	if total.RewrittenBlocks > 0 {
 		findings.Add("store_evicts",
 			"The shared store evicted at least %s that were requested again, and real stores lose more hits than this LRU once they overflow: %s.",
-			human.Plural(total.RewrittenBlocks*int64(p.Engine.BlockSize), "token"),
+			human.Plural(total.RewrittenBlocks*int64(pool.Engine.BlockSize), "token"),
 			advice.On("cluster.cache.storage.gib",
 				"to see what a larger one gains under this load, run reprise sweep with --vary cluster.cache.storage.gib=A,B"))
 	}
-	if n := busiest.SlowPrefetches; n > 0 && p.underSGLang() {
+	if n := busiest.SlowPrefetches; n > 0 && pool.underSGLang() {
 		findings.Add("store_timeout",
 			"%s of the shared store outlasted SGLang's timeout of 1 s plus 0.25 s per 1,024 tokens, after which it computes the rest: the run holds only for --hicache-storage-prefetch-policy wait_complete.",
 			human.Plural(n, "read"))
 	}
-	p.approximateStoreFindings(&cache, summary.Scaling.Pools[pool].Stopped > 0 || summary.Faults != nil, findings)
+	pool.approximateStoreFindings(&cache, summary.Scaling.Pools[poolIndex].Stopped > 0 || summary.Faults != nil, findings)
 }
 
 // storeBandwidthFindings says where the bandwidth of the busiest store or reader decides a run.

@@ -64,12 +64,12 @@ func (u *unroutableReport) toError() error {
 	fmt.Fprintf(&b, "%s: %d %s no bucket:",
 		cmp.Or(strings.Join(u.files, ", "), "trace"), u.numRequests, fits)
 
-	for _, m := range u.examples {
-		place := fmt.Sprintf("line %d", m.line)
+	for _, req := range u.examples {
+		place := fmt.Sprintf("line %d", req.line)
 		if len(u.files) > 1 { // the request id identifies the file
-			place = fmt.Sprintf("request %s, line %d", m.id, m.line)
+			place = fmt.Sprintf("request %s, line %d", req.id, req.line)
 		}
-		fmt.Fprintf(&b, "\n  %s: %d input tokens, in the uncovered range %s", place, m.tokens, u.describeGap(m.tokens))
+		fmt.Fprintf(&b, "\n  %s: %d input tokens, in the uncovered range %s", place, req.tokens, u.describeGap(req.tokens))
 	}
 	if more := u.numRequests - len(u.examples); more > 0 {
 		fmt.Fprintf(&b, "\n  and %d more", more)
@@ -132,11 +132,11 @@ func findUnroutable(
 	return count, examples, err
 }
 
-// keepFirst adds m to first and keeps only the earliest in the file.
-func keepFirst(first []unroutableRequest, m unroutableRequest) []unroutableRequest {
-	index, _ := slices.BinarySearchFunc(first, m, func(a, b unroutableRequest) int {
+// keepFirst adds request to first and keeps only the earliest in the file.
+func keepFirst(examples []unroutableRequest, request unroutableRequest) []unroutableRequest {
+	index, _ := slices.BinarySearchFunc(examples, request, func(a, b unroutableRequest) int {
 		return cmp.Compare(a.line, b.line)
 	})
-	first = slices.Insert(first, index, m)
-	return first[:min(len(first), maxListed)]
+	examples = slices.Insert(examples, index, request)
+	return examples[:min(len(examples), maxListed)]
 }

@@ -49,32 +49,32 @@ func (r *Runner) LookAhead(ctx context.Context) (stop func()) {
 
 // Guess may call work in the background, to ask for trials that the search will probably need.
 func (r *Runner) Guess(work func(context.Context) error) {
-	if a := r.lookahead; a != nil && a.cores.TryAcquire(1) {
-		a.startGuess(work)
+	if ahead := r.lookahead; ahead != nil && ahead.cores.TryAcquire(1) {
+		ahead.startGuess(work)
 	}
 }
 
 // GuessEach is [Runner.Guess] for 0 to n − 1, which wait for a core in that order until they are withdrawn.
 func (r *Runner) GuessEach(n int, work func(ctx context.Context, i int) error) (withdraw func()) {
-	a := r.lookahead
-	if a == nil {
+	ahead := r.lookahead
+	if ahead == nil {
 		return func() {}
 	}
 
-	waiting, withdraw := context.WithCancel(a.ctx)
-	a.guesses.Go(func() {
-		for i := 0; i < n && a.cores.Acquire(waiting, 1) == nil; i++ {
-			a.startGuess(func(ctx context.Context) error { return work(ctx, i) })
+	waiting, withdraw := context.WithCancel(ahead.ctx)
+	ahead.guesses.Go(func() {
+		for i := 0; i < n && ahead.cores.Acquire(waiting, 1) == nil; i++ {
+			ahead.startGuess(func(ctx context.Context) error { return work(ctx, i) })
 		}
 	})
 	return withdraw
 }
 
 // startGuess runs a guess that has taken a core.
-func (a *lookahead) startGuess(work func(context.Context) error) {
-	a.guesses.Go(func() {
-		defer a.cores.Release(1)
-		_ = work(a.ctx) // the search meets the errors of the trials that it needs
+func (l *lookahead) startGuess(work func(context.Context) error) {
+	l.guesses.Go(func() {
+		defer l.cores.Release(1)
+		_ = work(l.ctx) // the search meets the errors of the trials that it needs
 	})
 }
 

@@ -116,7 +116,7 @@ func (r *Runner) Count() {
 // Rows runs a plan only to pass its requests to row and its scored tasks to task, and returns the time of its last
 // event.
 func (r *Runner) Rows(
-	ctx context.Context, p *run.Plan, t trace.Trace, row func(*metrics.Row), task func(startMs float64, good bool),
+	ctx context.Context, p *run.Plan, t trace.Trace, onRow func(*metrics.Row), onTask func(startMs float64, good bool),
 ) (float64, error) {
 	release, err := r.admit(ctx, &Spec{Plan: p, Trace: t})
 	if err != nil {
@@ -127,8 +127,8 @@ func (r *Runner) Rows(
 
 	end, err := run.Rows(ctx, p, t, run.Options{
 		Workers: 1,
-		Row:     row,
-		Task:    task,
+		Row:     onRow,
+		Task:    onTask,
 		Draws:   r.sharedTraffic,
 	})
 	return end.ClockMs, cmp.Or(ctx.Err(), input.CheckUnchanged(), err)
@@ -252,15 +252,15 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 	}
 
 	// A plan that cannot start, or that crashes the simulated engine, gives a refused trial and no error.
-	t := &study.Trial{Digest: spec.Digest, Status: study.Refused}
+	trial := &study.Trial{Digest: spec.Digest, Status: study.Refused}
 	simulation, err := run.NewContext(ctx, spec.Plan, spec.Trace, options)
 	if errors.As(err, new(*input.ChangedError)) {
 		return nil, err
 	}
 	if err != nil {
-		t = spec.Refusal(err)
-		t.Digest = spec.Digest
-		return t, nil
+		trial = spec.Refusal(err)
+		trial.Digest = spec.Digest
+		return trial, nil
 	}
 
 	if budget != nil {
@@ -272,26 +272,26 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.As(err, new(cluster.EngineCrash)):
-		t.Reason = err.Error()
-		return t, nil
+		trial.Reason = err.Error()
+		return trial, nil
 	case err != nil:
 		return nil, err
 	case result.Info.Interrupted:
-		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO",
+		trial.Status, trial.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO",
 			100*(1-spec.Target.Attain))
-		t.Calls = len(scorer.calls)
-		t.MostlyTPOT = budget != nil && budget.mostlyTPOT
+		trial.Calls = len(scorer.calls)
+		trial.MostlyTPOT = budget != nil && budget.mostlyTPOT
 	default:
-		t, err = scorer.Trial(spec.Digest, result.Summary)
+		trial, err = scorer.Trial(spec.Digest, result.Summary)
 	}
 
 	if err == nil {
-		t.GPUs, t.USDPerHour = runCost(spec.Plan, result)
+		trial.GPUs, trial.USDPerHour = runCost(spec.Plan, result)
 		if result.FullPool != metrics.Aggregated {
-			t.FullPool = result.FullPool.String()
+			trial.FullPool = result.FullPool.String()
 		}
 	}
-	return t, err
+	return trial, err
 }
 
 // runCost returns the GPUs of a run and their price, which is nil unless every pool has one. If the

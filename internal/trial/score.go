@@ -89,8 +89,8 @@ func (s *Scorer) Task(startMs float64, good bool) {
 }
 
 // Trial returns the trial of a run that has ended with a summary.
-func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial, err error) {
-	t = &study.Trial{
+func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Trial, err error) {
+	trial = &study.Trial{
 		Digest:  digest,
 		Status:  study.OK,
 		Calls:   len(s.calls),
@@ -98,23 +98,23 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	}
 	if s.loggedSample != nil {
 		s.loggedSample.Describe(summary, true)
-		t.Logged = summary.Logged
+		trial.Logged = summary.Logged
 	}
 
 	brief, measured := *summary, &summary.Measured
 	brief.PerInstance = nil
 	brief.Meets = nil // the target of a study is not that of its plans
-	t.Summary, err = json.Marshal(&brief)
+	trial.Summary, err = json.Marshal(&brief)
 	if err != nil {
 		return nil, err
 	}
 
-	t.Load = summary.Load
-	t.Queue = summary.Queue
-	t.Saturated = summary.Saturation.State != nil && *summary.Saturation.State
-	t.Misses.NotCompleted = measured.Lost + measured.Clipped
+	trial.Load = summary.Load
+	trial.Queue = summary.Queue
+	trial.Saturated = summary.Saturation.State != nil && *summary.Saturation.State
+	trial.Misses.NotCompleted = measured.Lost + measured.Clipped
 	if tasks := summary.Tasks; tasks != nil && tasks.Targets != nil {
-		t.Misses.Tasks = tasks.Targets.Tasks - tasks.Targets.Good
+		trial.Misses.Tasks = tasks.Targets.Tasks - tasks.Targets.Good
 	}
 
 	// The rest of the score uses only the calls that ended in the measured window.
@@ -122,39 +122,39 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	firstMs, lastMs := math.Inf(1), math.Inf(-1)
 	for _, c := range calls {
 		firstMs, lastMs = min(firstMs, c.arrivalMs), max(lastMs, c.arrivalMs)
-		for i, count := range []*int64{&t.Misses.TTFT, &t.Misses.TPOT, &t.Misses.E2E} {
+		for i, count := range []*int64{&trial.Misses.TTFT, &trial.Misses.TPOT, &trial.Misses.E2E} {
 			*count += int64(c.misses >> i & 1)
 		}
 	}
 
-	t.MostlyTPOT = t.Misses.TPOT > t.Misses.TTFT
-	t.SpanMs, t.Attainment = max(0, lastMs-firstMs), study.FiniteOrNil(summary.Attainment())
-	if t.Attainment == nil || len(calls) == 0 {
-		return t, nil
+	trial.MostlyTPOT = trial.Misses.TPOT > trial.Misses.TTFT
+	trial.SpanMs, trial.Attainment = max(0, lastMs-firstMs), study.FiniteOrNil(summary.Attainment())
+	if trial.Attainment == nil || len(calls) == 0 {
+		return trial, nil
 	}
 
 	lowest := summary.LowestAttainment()
 	if summary.Findings.Has("peak_missed") {
-		t.MissedPeak = summary.WorstQuarter
+		trial.MissedPeak = summary.WorstQuarter
 	}
 
 	// Without windows in the target, the worst window is only reported: a quarter of an hour in a long run, or else a
 	// quarter of the run. A target's windows also count towards the lowest attainment.
 	const hourMs = 3_600_000
 	switch windowMs, worstQuarter := s.target.WindowMs, summary.WorstQuarter; {
-	case windowMs == nil && worstQuarter != nil && t.SpanMs > hourMs:
-		t.WorstWindow = &study.Window{
+	case windowMs == nil && worstQuarter != nil && trial.SpanMs > hourMs:
+		trial.WorstWindow = &study.Window{
 			StartMs:    worstQuarter.StartMs,
 			LengthMs:   worstQuarter.LengthMs,
 			Attainment: worstQuarter.Attainment,
 		}
 	case windowMs == nil:
-		t.WorstWindow = worstWindow(calls, firstMs, t.SpanMs/4, 3, 1)
+		trial.WorstWindow = worstWindow(calls, firstMs, trial.SpanMs/4, 3, 1)
 	default:
 		for _, arrivals := range [][]scoredCall{calls, s.tasks} {
 			worst := worstWindow(arrivals, 0, *windowMs, math.Inf(1), MinWindowCalls)
-			if worst != nil && (t.WorstWindow == nil || worst.Attainment < t.WorstWindow.Attainment) {
-				t.WorstWindow, lowest = worst, min(lowest, worst.Attainment)
+			if worst != nil && (trial.WorstWindow == nil || worst.Attainment < trial.WorstWindow.Attainment) {
+				trial.WorstWindow, lowest = worst, min(lowest, worst.Attainment)
 			}
 		}
 	}
@@ -168,8 +168,8 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 			longPrompts = longPrompts.withCall(c)
 		}
 	}
-	t.Lowest, t.LongPrompts = &lowest, new(longPrompts.attainment())
-	return t, nil
+	trial.Lowest, trial.LongPrompts = &lowest, new(longPrompts.attainment())
+	return trial, nil
 }
 
 const quarterHourMs = 900e3
@@ -223,15 +223,15 @@ func loadSubsides(calls []scoredCall) (subsided bool) {
 
 type attainmentCounts struct{ numCalls, numGood int }
 
-func (t attainmentCounts) withCall(c scoredCall) attainmentCounts {
-	t.numCalls++
+func (a attainmentCounts) withCall(c scoredCall) attainmentCounts {
+	a.numCalls++
 	if c.misses == 0 {
-		t.numGood++
+		a.numGood++
 	}
-	return t
+	return a
 }
 
-func (t attainmentCounts) attainment() float64 { return float64(t.numGood) / float64(t.numCalls) }
+func (a attainmentCounts) attainment() float64 { return float64(a.numGood) / float64(a.numCalls) }
 
 // worstWindow returns the earliest window with the lowest attainment among those with at least minCalls calls, or nil.
 // Calls after the window at lastIndex count in that one.

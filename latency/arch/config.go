@@ -274,7 +274,7 @@ func excerpt(raw json.RawMessage) string {
 // looseInt is an integer written as 8, 8.0, "8", or a per-layer list of equal values.
 type looseInt int
 
-func (w *looseInt) UnmarshalJSON(text []byte) error {
+func (n *looseInt) UnmarshalJSON(text []byte) error {
 	list := make([]json.Number, 1)
 	var dst any = &list[0]
 	if text[0] == '[' {
@@ -288,7 +288,7 @@ func (w *looseInt) UnmarshalJSON(text []byte) error {
 	if err != nil || v != math.Trunc(v) || math.Abs(v) > 1<<53 {
 		return strconv.ErrRange
 	}
-	*w = looseInt(v)
+	*n = looseInt(v)
 	return nil
 }
 

@@ -46,19 +46,19 @@ type moduleFormats struct {
 
 // newModuleFormats lists the matrices of m, with the formats w.
 func newModuleFormats(m *Model, w Weights) *moduleFormats {
-	s := &moduleFormats{depth: m.Depth(), isMoE: m.MoE()}
+	formats := &moduleFormats{depth: m.Depth(), isMoE: m.MoE()}
 
 	// Matrices of the same kind share one module, whichever layer group they are in.
 	add := func(c Component, linear bool, projection string, params int64, layers int) {
-		i := slices.IndexFunc(s.modules, func(module *weightModule) bool {
+		i := slices.IndexFunc(formats.modules, func(module *weightModule) bool {
 			return module.component == c && module.inLinearAttention == linear && module.projection == projection
 		})
 		if params <= 0 {
 			return
 		}
 		if i < 0 {
-			i = len(s.modules)
-			s.modules = append(s.modules, &weightModule{
+			i = len(formats.modules)
+			formats.modules = append(formats.modules, &weightModule{
 				component:         c,
 				inLinearAttention: linear,
 				projection:        projection,
@@ -66,34 +66,34 @@ func newModuleFormats(m *Model, w Weights) *moduleFormats {
 				byLayer:           map[int]layerFormat{},
 			})
 		}
-		s.modules[i].params += params * int64(layers)
-		s.modules[i].numLayers += layers
+		formats.modules[i].params += params * int64(layers)
+		formats.modules[i].numLayers += layers
 	}
 
 	add(Head, false, "", m.Params()[Head], 1)
 	for i := range m.Layers {
-		l := &m.Layers[i]
-		layerParams := l.params(m.Hidden)
-		for _, p := range l.Attention.projections(int64(m.Hidden), layerParams[AttentionProj]) {
-			add(AttentionProj, l.Attention.Linear != nil, p.name, p.params, l.Count)
+		layer := &m.Layers[i]
+		layerParams := layer.params(m.Hidden)
+		for _, p := range layer.Attention.projections(int64(m.Hidden), layerParams[AttentionProj]) {
+			add(AttentionProj, layer.Attention.Linear != nil, p.name, p.params, layer.Count)
 		}
-		add(LatentDown, false, "", layerParams[LatentDown], l.Count)
+		add(LatentDown, false, "", layerParams[LatentDown], layer.Count)
 
 		for _, c := range []Component{MLP, SharedExperts, Experts} {
-			for _, name := range []string{"down", "up", "gate"}[:min(3, max(0, l.FFN.Matrices))] {
-				add(c, false, name, layerParams[c]/int64(l.FFN.Matrices), l.Count)
+			for _, name := range []string{"down", "up", "gate"}[:min(3, max(0, layer.FFN.Matrices))] {
+				add(c, false, name, layerParams[c]/int64(layer.FFN.Matrices), layer.Count)
 			}
 		}
 
-		if l.FFN.Experts == 0 {
-			s.denseLayers += l.Count
+		if layer.FFN.Experts == 0 {
+			formats.denseLayers += layer.Count
 		}
-		s.hasParallelMLP = s.hasParallelMLP || (l.FFN.Experts > 0 && l.FFN.Width > 0)
+		formats.hasParallelMLP = formats.hasParallelMLP || (layer.FFN.Experts > 0 && layer.FFN.Width > 0)
 	}
 
-	s.linearIsSelfAttn = m.Params()[LatentDown] > 0 &&
-		slices.ContainsFunc(s.modules, func(module *weightModule) bool { return module.inLinearAttention })
-	return s
+	formats.linearIsSelfAttn = m.Params()[LatentDown] > 0 &&
+		slices.ContainsFunc(formats.modules, func(module *weightModule) bool { return module.inLinearAttention })
+	return formats
 }
 
 // projection is a matrix of an attention block.

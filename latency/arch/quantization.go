@@ -199,9 +199,9 @@ func (g quantGroup) format() (precision.Format, bool) {
 
 // withGroupScales returns an integer format with a 16-bit scale for each group of weights, if the groups are
 // smaller than the usual 128.
-func withGroupScales(f precision.Format, size int) precision.Format {
-	if size > 0 && size < 128 {
-		f.Bytes += 2/float64(size) - 3.0/128
+func withGroupScales(f precision.Format, groupSize int) precision.Format {
+	if groupSize > 0 && groupSize < 128 {
+		f.Bytes += 2/float64(groupSize) - 3.0/128
 	}
 	return f
 }

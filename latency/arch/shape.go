@@ -66,11 +66,11 @@ const (
 )
 
 // fullEveryNth returns full attention for every n-th layer and others for the rest.
-func fullEveryNth(layers, n int, others attentionKind) []attentionKind {
+func fullEveryNth(layers, n int, otherKind attentionKind) []attentionKind {
 	kinds := make([]attentionKind, layers)
 	for i := range kinds {
 		if (i+1)%n != 0 {
-			kinds[i] = others
+			kinds[i] = otherKind
 		}
 	}
 	return kinds

@@ -183,15 +183,15 @@ func (c *hfConfig) ignoreEngram() {
 // readStep5 reads Step 5, whose global layers attend to the blocks that an indexer selects.
 func readStep5(cfg *hfConfig, s *modelShape) {
 	readStep3(cfg, s)
-	if c := cfg.nestedConfig("sparse_config"); c != nil && c.boolOr("enabled", true) {
-		block := c.requiredInt("region_block_size")
+	if sparse := cfg.nestedConfig("sparse_config"); sparse != nil && sparse.boolOr("enabled", true) {
+		block := sparse.requiredInt("region_block_size")
 		s.indexer = &Index{
-			Heads: c.requiredInt("sparse_indexer_num_heads"),
-			Dim:   c.requiredInt("proxy_dim"),
-			TopK:  block * c.requiredInt("topk"),
+			Heads: sparse.requiredInt("sparse_indexer_num_heads"),
+			Dim:   sparse.requiredInt("proxy_dim"),
+			TopK:  block * sparse.requiredInt("topk"),
 			Pool:  block,
 		}
-		cfg.errs = append(cfg.errs, c.errs...)
+		cfg.errs = append(cfg.errs, sparse.errs...)
 	}
 }
 

@@ -14,18 +14,18 @@ const maxSize = 1 << 24
 // sizeErrors collects distinct descriptions of invalid sizes.
 type sizeErrors []string
 
-func (m *sizeErrors) require(ok bool, format string, args ...any) {
+func (e *sizeErrors) require(ok bool, format string, args ...any) {
 	if !ok {
-		if text := fmt.Sprintf(format, args...); !slices.Contains(*m, text) {
-			*m = append(*m, text)
+		if text := fmt.Sprintf(format, args...); !slices.Contains(*e, text) {
+			*e = append(*e, text)
 		}
 	}
 }
 
-func (m *sizeErrors) requireAtLeast(minSize int, name string, sizes ...int) {
+func (e *sizeErrors) requireAtLeast(minSize int, name string, sizes ...int) {
 	for _, v := range sizes {
 		if v < minSize || v > maxSize {
-			m.require(false, "%s %d", name, v)
+			e.require(false, "%s %d", name, v)
 		}
 	}
 }
@@ -57,49 +57,49 @@ func (s *modelShape) validate(layers []Layer) error {
 	return nil
 }
 
-func (m *sizeErrors) checkAttention(a *Attention) {
+func (e *sizeErrors) checkAttention(a *Attention) {
 	if l := a.Linear; l != nil {
-		m.requireAtLeast(1, "value heads or size of linear attention", l.ValueHeads, l.ValueDim)
+		e.requireAtLeast(1, "value heads or size of linear attention", l.ValueHeads, l.ValueDim)
 		if l.KeyHeads != 0 || l.KeyDim != 0 {
-			m.requireAtLeast(1, "key heads or size of linear attention", l.KeyHeads, l.KeyDim)
+			e.requireAtLeast(1, "key heads or size of linear attention", l.KeyHeads, l.KeyDim)
 		}
 		return
 	}
 
-	m.requireAtLeast(1, "heads", a.Heads)
-	m.requireAtLeast(0, "window or compression", a.Window, a.Compression.Ratio, a.Compression.Recent)
+	e.requireAtLeast(1, "heads", a.Heads)
+	e.requireAtLeast(0, "window or compression", a.Window, a.Compression.Ratio, a.Compression.Recent)
 	if x := a.Index; x != nil {
-		m.requireAtLeast(0, "size of the indexer", x.Heads, x.Dim, x.TopK, x.Pool)
+		e.requireAtLeast(0, "size of the indexer", x.Heads, x.Dim, x.TopK, x.Pool)
 	}
 
 	if l := a.Latent; l != nil {
-		m.requireAtLeast(1, "MLA rank", l.KVRank)
-		m.requireAtLeast(1, "value head dim", l.Value)
-		m.requireAtLeast(1, "key head dim", l.Nope+l.Rope)
-		m.requireAtLeast(0, "size of MLA", l.QueryRank, l.Nope, l.Rope, l.OutGroups, l.OutRank)
+		e.requireAtLeast(1, "MLA rank", l.KVRank)
+		e.requireAtLeast(1, "value head dim", l.Value)
+		e.requireAtLeast(1, "key head dim", l.Nope+l.Rope)
+		e.requireAtLeast(0, "size of MLA", l.QueryRank, l.Nope, l.Rope, l.OutGroups, l.OutRank)
 		return
 	}
 
 	// The remaining checks are for grouped-query attention.
-	m.require(a.Compression == Compression{}, "compression without an MLA rank")
-	m.requireAtLeast(1, "key/value heads", a.KVHeads)
-	m.requireAtLeast(1, "head dim", a.HeadDim)
+	e.require(a.Compression == Compression{}, "compression without an MLA rank")
+	e.requireAtLeast(1, "key/value heads", a.KVHeads)
+	e.requireAtLeast(1, "head dim", a.HeadDim)
 	if a.ValueExperts != 0 || a.ValueTopK != 0 {
-		m.requireAtLeast(1, "value experts per token", a.ValueTopK)
-		m.requireAtLeast(a.ValueTopK, "value experts", a.ValueExperts)
+		e.requireAtLeast(1, "value experts per token", a.ValueTopK)
+		e.requireAtLeast(a.ValueTopK, "value experts", a.ValueExperts)
 	}
-	m.require(a.KVHeads <= 0 || a.Heads%a.KVHeads == 0, "heads %d over key/value heads %d", a.Heads, a.KVHeads)
+	e.require(a.KVHeads <= 0 || a.Heads%a.KVHeads == 0, "heads %d over key/value heads %d", a.Heads, a.KVHeads)
 }
 
-func (m *sizeErrors) checkFFN(f *FFN) {
+func (e *sizeErrors) checkFFN(f *FFN) {
 	switch {
 	case f.Experts != 0:
-		m.requireAtLeast(1, "experts", f.Experts)
-		m.requireAtLeast(1, "experts per token", f.TopK)
-		m.requireAtLeast(1, "expert width", f.ExpertWidth)
-		m.requireAtLeast(0, "MLP, shared expert or latent width", f.Width, f.SharedWidth, f.ExpertHidden)
-		m.require(f.TopK <= f.Experts, "experts per token %d of %d", f.TopK, f.Experts)
+		e.requireAtLeast(1, "experts", f.Experts)
+		e.requireAtLeast(1, "experts per token", f.TopK)
+		e.requireAtLeast(1, "expert width", f.ExpertWidth)
+		e.requireAtLeast(0, "MLP, shared expert or latent width", f.Width, f.SharedWidth, f.ExpertHidden)
+		e.require(f.TopK <= f.Experts, "experts per token %d of %d", f.TopK, f.Experts)
 	case f.Matrices != 0:
-		m.requireAtLeast(1, "MLP width", f.Width)
+		e.requireAtLeast(1, "MLP width", f.Width)
 	}
 }

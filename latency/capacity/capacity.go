@@ -189,12 +189,12 @@ func (b *Breakdown) nonCacheBytes() float64 {
 
 // newShortage reports the shortfall, and the settings with which the model fits. Its text recommends none of them,
 // because a server needs more than the smallest cache to start.
-func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, b Breakdown) *Shortage {
+func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, memory Breakdown) *Shortage {
 	shortage := &Shortage{
 		Model:  d.Model.Name,
 		GPU:    gpu.Name,
-		Memory: b,
-		Needs:  b.nonCacheBytes() + float64(minBlocks*b.BlockBytes),
+		Memory: memory,
+		Needs:  memory.nonCacheBytes() + float64(minBlocks*memory.BlockBytes),
 	}
 	shortage.Text = shortage.describe(d.Layout.GPUs())
 
@@ -208,7 +208,7 @@ func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, b Breakdown)
 	// A lower limit on sequences is tried only if states take memory.
 	fewer := s
 	fewer.SampledSeqs = 0
-	for fewer.MaxSeqs = s.MaxSeqs / 2; b.States > 0 && fewer.MaxSeqs > 0; fewer.MaxSeqs /= 2 {
+	for fewer.MaxSeqs = s.MaxSeqs / 2; memory.States > 0 && fewer.MaxSeqs > 0; fewer.MaxSeqs /= 2 {
 		if planByScheme(d, gpu, fewer).Blocks >= minBlocks {
 			shortage.MaxSeqs = fewer.MaxSeqs
 			return shortage

@@ -88,11 +88,11 @@ func frontResiduals(measured, simulated []Request, front *latency.Front) (residu
 // fitFrontLine fits a + b · prompt tokens, a, b ≥ 0, by least absolute deviations. The prior has the
 // weight of 0.01 requests.
 func fitFrontLine(residuals []Sample) *latency.Front {
-	w := []float64{frontPrior.Ms, frontPrior.TokenMs}
+	coeffs := []float64{frontPrior.Ms, frontPrior.TokenMs}
 	const tokens = 1000
 	samples := append([]Sample{
-		{[]float64{1, 0}, w[0], 0.01},
-		{[]float64{0, tokens}, tokens * w[1], 0.01},
+		{[]float64{1, 0}, coeffs[0], 0.01},
+		{[]float64{0, tokens}, tokens * coeffs[1], 0.01},
 	},
 		residuals...)
 
@@ -101,16 +101,16 @@ func fitFrontLine(residuals []Sample) *latency.Front {
 		normal, rhs := [][]float64{{0, 0}, {0, 0}}, []float64{0, 0}
 		for i := range samples {
 			s := &samples[i]
-			sampleWeight := s.weight() / max(math.Abs(s.Predict(w)-s.Value), 1e-3)
+			sampleWeight := s.weight() / max(math.Abs(s.Predict(coeffs)-s.Value), 1e-3)
 			for j, part := range s.Parts {
 				rhs[j] += float64(sampleWeight * part * s.Value)
 				normal[j][0] += float64(sampleWeight * part * s.Parts[0])
 				normal[j][1] += float64(sampleWeight * part * s.Parts[1])
 			}
 		}
-		w = solveBounded(normal, rhs, []float64{0, 0}, []float64{math.MaxFloat64, math.MaxFloat64})
+		coeffs = solveBounded(normal, rhs, []float64{0, 0}, []float64{math.MaxFloat64, math.MaxFloat64})
 	}
-	return &latency.Front{Ms: w[0], TokenMs: w[1]}
+	return &latency.Front{Ms: coeffs[0], TokenMs: coeffs[1]}
 }
 
 // dropNoisySlope replaces the line with a constant if its slope is far below the cost of tokenizing

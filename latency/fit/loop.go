@@ -63,37 +63,37 @@ var errUnidentifiable = errors.New("the medians of these requests hardly depend 
 // bounded least-squares problem by coordinate descent. If the step does not reduce the simulated
 // loss, a golden-section search shortens it.
 func (l *Loop) Solve() (*Found, error) {
-	s := &knobSearch{
+	search := &knobSearch{
 		Loop:         l,
 		knobValues:   make([]float64, len(l.Knobs)),
 		isIdentified: make([]bool, len(l.Knobs)),
 	}
 	for k := range l.Knobs {
-		s.knobValues[k] = l.Knobs[k].Prior
-		s.activeKnobs = append(s.activeKnobs, k)
+		search.knobValues[k] = l.Knobs[k].Prior
+		search.activeKnobs = append(search.activeKnobs, k)
 	}
 
-	if err := s.linearise(); err != nil {
+	if err := search.linearise(); err != nil {
 		return nil, err
 	}
-	effects, err := s.selectKnobs()
+	effects, err := search.selectKnobs()
 	if err != nil {
 		return nil, err
 	}
 
 	for range maxRounds {
-		moved, err := s.step()
+		moved, err := search.step()
 		if err != nil {
 			return nil, err
 		}
 		if !moved {
 			break
 		}
-		if err := s.linearise(); err != nil {
+		if err := search.linearise(); err != nil {
 			return nil, err
 		}
 	}
-	return s.result(effects)
+	return search.result(effects)
 }
 
 // knobSearch is the state of a running fit.

@@ -203,7 +203,7 @@ func (s *knobSearch) loss(medians []Medians, values []float64, noise float64) (s
 }
 
 func (s *knobSearch) result(effects []float64) (*Found, error) {
-	f := &Found{
+	solution := &Found{
 		Values:  s.knobValues,
 		Told:    s.isIdentified,
 		Effects: effects,
@@ -215,14 +215,14 @@ func (s *knobSearch) result(effects []float64) (*Found, error) {
 	for i, v := range s.observationsOf(s.currentMedians) {
 		inSample = append(inSample, v/measured[i]-1)
 	}
-	f.InSample = SumUp(s.errorsOfMedians(inSample))
+	solution.InSample = SumUp(s.errorsOfMedians(inSample))
 
 	heldOut, err := CrossValidate(s.linearSamples(), s.loadPointIndices(), func(training []Sample) ([]float64, error) {
 		weights, _ := s.solveLinear(training)
 		return weights, nil
 	})
-	f.HeldOut = SumUp(s.errorsOfMedians(heldOut))
-	return f, err
+	solution.HeldOut = SumUp(s.errorsOfMedians(heldOut))
+	return solution, err
 }
 
 // errorsOfMedians keeps the errors of the medians and drops the errors of the band means.

@@ -121,23 +121,23 @@ var catalogueEntries = table.Embedded("gpus.csv", gpusCSV, func(
 
 // matches reports whether a parsed name fits the GPU. If all of a GPU's names state its size, it is sold with several,
 // and the parsed name must state one too.
-func (c *catalogueEntry) matches(parsed parsedName) bool {
-	productMatches := slices.ContainsFunc(c.names, func(entryName parsedName) bool {
+func (e *catalogueEntry) matches(parsed parsedName) bool {
+	productMatches := slices.ContainsFunc(e.names, func(entryName parsedName) bool {
 		return entryName.product == parsed.product && (parsed.memoryGiB > 0 || entryName.memoryGiB == 0)
 	})
-	sizeMatches := parsed.memoryGiB == 0 || (parsed.memoryGiB <= c.memoryGiB && 10*parsed.memoryGiB >= 9*c.memoryGiB)
-	return productMatches && sizeMatches && c.hasFormFactor(parsed.formFactor)
+	sizeMatches := parsed.memoryGiB == 0 || (parsed.memoryGiB <= e.memoryGiB && 10*parsed.memoryGiB >= 9*e.memoryGiB)
+	return productMatches && sizeMatches && e.hasFormFactor(parsed.formFactor)
 }
 
 // hasFormFactor reports whether the card has a form factor. An SXM module's link is faster than that to its host.
-func (c *catalogueEntry) hasFormFactor(form string) bool {
+func (e *catalogueEntry) hasFormFactor(form string) bool {
 	switch form {
 	case "sxm":
-		return c.Link > c.Host
+		return e.Link > e.Host
 	case "pcie":
-		return c.Link <= c.Host
+		return e.Link <= e.Host
 	}
-	return form == "" || form == c.names[0].formFactor
+	return form == "" || form == e.names[0].formFactor
 }
 
 // unsupportedHardware lists the hardware whose speed does not follow from its data sheet and the known kernels.
@@ -151,9 +151,9 @@ var unsupportedHardware = []struct{ pattern, what string }{
 // unknownGPUError says what to give in place of an unknown name.
 func unknownGPUError(name, product string) *usererr.Error {
 	const listGPUs = "For a GPU of your own, give a .csv file. To list the catalogue, run: reprise catalog gpus"
-	for _, n := range unsupportedHardware {
-		if regexp.MustCompile(n.pattern).MatchString(strings.ToLower(name)) {
-			return usererr.New("%q cannot be simulated: %s are not covered", name, n.what).
+	for _, unsupported := range unsupportedHardware {
+		if regexp.MustCompile(unsupported.pattern).MatchString(strings.ToLower(name)) {
+			return usererr.New("%q cannot be simulated: %s are not covered", name, unsupported.what).
 				Because("a data sheet does not predict their speed").
 				Remedy("Give a .csv file with measured figures, or choose another GPU from: reprise catalog gpus")
 		}

@@ -16,7 +16,7 @@ import (
 // only if that spans all GPUs (SparseMLACommonImpl.use_shardq).
 func chooseContextSharding(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU) {
 	defaults, l := findServerDefaults(d), w.Layout
-	nvidia := gpu.Generation == "hopper" || strings.HasPrefix(gpu.Generation, "blackwell")
+	isHopperOrBlackwell := gpu.Generation == "hopper" || strings.HasPrefix(gpu.Generation, "blackwell")
 	allowedWithDCP := l.DCP <= 1 || (l.DCP == l.TP && gpu.Generation == "blackwell")
 
 	w.ReplicatesDraft = d.Backend == "sglang"
@@ -26,7 +26,7 @@ func chooseContextSharding(w *work.Deployment, d latency.Deployment, gpu *hardwa
 		DividesQueries: defaults != nil &&
 			defaults.backend == "vllm" &&
 			defaults.ruleSet != "vllm-0.32" &&
-			nvidia &&
+			isHopperOrBlackwell &&
 			allowedWithDCP,
 	}
 }

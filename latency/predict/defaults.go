@@ -85,8 +85,8 @@ func findServerDefaults(d latency.Deployment) *serverDefaults {
 	return nil
 }
 
-func (v *serverDefaults) tierFor(gpu *hardware.GPU) (tier gpuTier) {
-	for _, tier = range v.tiers {
+func (sd *serverDefaults) tierFor(gpu *hardware.GPU) (tier gpuTier) {
+	for _, tier = range sd.tiers {
 		if strings.Contains(gpu.Name, tier.name) && gpu.Memory >= tier.minMemoryGiB*(1<<30) {
 			break
 		}
@@ -181,12 +181,12 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 // maxDecodeGraph returns the requests in SGLang's largest decode graph. Version 1.0 sizes it by an explicit
 // max_running_requests, which is seqs for each rank. Reprise follows that where it frees much memory:
 // for smaller graphs under attention data parallelism.
-func (v *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) int {
+func (sd *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) int {
 	graph := tier.maxGraphSeqs[0]
 	if l.StageGPUs() >= 4 {
 		graph = tier.maxGraphSeqs[1]
 	}
-	if v.ruleSet == "sglang-1.0" && l.DP > 1 && seqs > 0 {
+	if sd.ruleSet == "sglang-1.0" && l.DP > 1 && seqs > 0 {
 		return min(graph, seqs)
 	}
 	return graph

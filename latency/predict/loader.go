@@ -88,8 +88,8 @@ func Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
 
 // Choose fills the zero fields of set as the deployment's server does on the GPU. They
 // stay zero if its defaults do not depend on the GPU.
-func Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Choice, error) {
-	return uncachedLoader.Choose(s, d, set)
+func Choose(s latency.Settings, d latency.Deployment, explicit capacity.Settings) (Choice, error) {
+	return uncachedLoader.Choose(s, d, explicit)
 }
 
 // Memory returns the memory breakdown and KV block count of a rank. It uses the same latency

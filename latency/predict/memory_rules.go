@@ -20,15 +20,15 @@ const (
 
 // applyMemoryRules fills in how the server divides the memory of a GPU. It plans for a first start, since a new
 // container has no compile cache.
-func (v *serverDefaults) applyMemoryRules(
+func (sd *serverDefaults) applyMemoryRules(
 	memory *capacity.Settings, s latency.Settings, d latency.Deployment, w *work.Deployment, gpu *hardware.GPU,
 ) {
-	memory.Rule = v.memoryRule
-	memory.Scheme = v.cacheScheme
-	memory.MarginBytes = v.marginBytes(gpu)
+	memory.Rule = sd.memoryRule
+	memory.Scheme = sd.cacheScheme
+	memory.MarginBytes = sd.marginBytes(gpu)
 
-	isVLLM := v.backend == "vllm"
-	version := cmp.Or(support.VLLMVersion(d.Version, s.Engine), support.VLLMVersion("", v.ruleSet))
+	isVLLM := sd.backend == "vllm"
+	version := cmp.Or(support.VLLMVersion(d.Version, s.Engine), support.VLLMVersion("", sd.ruleSet))
 	eager := (s.GraphTokens != nil && *s.GraphTokens == 0) || s.Engine == "vllm-eager"
 	takesImages := w.Model.Vision.Hidden > 0 // its embedding runs outside the compiled graph
 	memory.Fused = isVLLM && version >= fusesSince

@@ -15,30 +15,30 @@ import (
 // forGPU returns the server's defaults on a device. The extensible KV cache requires CUDA or ROCm. With a
 // connector such as NIXL it also requires an IMEX channel, which NVL72 racks have (vLLM 0.35,
 // VllmConfig._resolve_extensible_kv_cache).
-func (v serverDefaults) forGPU(gpu *hardware.GPU, connector bool) *serverDefaults {
+func (sd serverDefaults) forGPU(gpu *hardware.GPU, connector bool) *serverDefaults {
 	rack := gpu.Generation == "blackwell" && gpu.Domain > gpusPerNode
 	lacksIMEX := connector && !rack
 	lacksCUDAOrROCm := slices.Contains([]string{"tpu", "gaudi", "xe2"}, gpu.Generation)
-	if v.memoryRule == capacity.Measured && (lacksIMEX || lacksCUDAOrROCm) {
-		v.memoryRule, v.utilization = capacity.OfAll, vllmUtilization
+	if sd.memoryRule == capacity.Measured && (lacksIMEX || lacksCUDAOrROCm) {
+		sd.memoryRule, sd.utilization = capacity.OfAll, vllmUtilization
 	}
-	return &v
+	return &sd
 }
 
 // marginBytes returns [capacity.Settings.MarginBytes], which is larger under ROCm (KV_CACHE_MARGIN_FLOOR_BYTES).
-func (v *serverDefaults) marginBytes(gpu *hardware.GPU) float64 {
+func (sd *serverDefaults) marginBytes(gpu *hardware.GPU) float64 {
 	switch {
-	case v.memoryRule != capacity.Measured || !strings.HasPrefix(gpu.Generation, "cdna"):
+	case sd.memoryRule != capacity.Measured || !strings.HasPrefix(gpu.Generation, "cdna"):
 		return 0
-	case v.ruleSet == "vllm-0.35":
+	case sd.ruleSet == "vllm-0.35":
 		return 3 << 30
 	}
 	return 2 << 30
 }
 
 // usesOldPreset reports whether the settings name the preset of an old version of vLLM.
-func (v *serverDefaults) usesOldPreset(s latency.Settings) bool {
-	return v.backend == "vllm" && (s.Engine == "vllm-0.12" || s.Engine == "vllm-0.8")
+func (sd *serverDefaults) usesOldPreset(s latency.Settings) bool {
+	return sd.backend == "vllm" && (s.Engine == "vllm-0.12" || s.Engine == "vllm-0.8")
 }
 
 // sglangPageSize returns SGLang's default page size (arg_groups/model_overrides, get_default_attn_backend and

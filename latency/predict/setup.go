@@ -53,20 +53,20 @@ func GPU(name string) (hardware.GPU, error) {
 
 // Deployment is [Deployment] on the loaded GPU and model.
 func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Deployment, error) {
-	m, err := l.Model(s.ModelName)
+	model, err := l.Model(s.ModelName)
 	if err != nil {
 		return nil, settingError("model_name", s.ModelName, err)
 	}
-	if err := validateCheckpointSize(m, s); err != nil {
+	if err := validateCheckpointSize(model, s); err != nil {
 		return nil, err
 	}
 
 	// vLLM 0.36 ignores mamba_ssm_cache_dtype for this model (bailing_moe_v3.py).
-	if d.Backend == "vllm" && m.Type == "bailing_hybrid" {
+	if d.Backend == "vllm" && model.Type == "bailing_hybrid" {
 		s.StateCache = ""
 	}
 
-	deployment := work.Deployment{Model: withServerFlags(m, s), Layout: parallelLayout(s, d), Weights: m.Weights}
+	deployment := work.Deployment{Model: withServerFlags(model, s), Layout: parallelLayout(s, d), Weights: model.Weights}
 	if s.Weights != "" {
 		deployment.Weights, err = arch.ParseWeights(s.Weights)
 		if err != nil {
@@ -76,15 +76,15 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 
 	// The engine and the GPU can change the number formats.
 	gpu, _ := l.GPU(s.GPU) // the GPU is optional here
-	hasFP8Kernel := gpu.Generation == "blackwell" && m.MoE() && deployment.Weights[arch.Experts] == precision.MXFP4
-	if hasFP8Kernel && quantizesActivations(s, d, m) {
+	hasFP8Kernel := gpu.Generation == "blackwell" && model.MoE() && deployment.Weights[arch.Experts] == precision.MXFP4
+	if hasFP8Kernel && quantizesActivations(s, d, model) {
 		deployment.Weights[arch.Experts] = precision.MXFP4FP8
 	}
 	deployment.Cache, err = cacheFormat(s.KVCache, d.Backend, &deployment, &gpu)
 	if err != nil {
 		return nil, settingError("kv_cache_dtype", s.KVCache, err)
 	}
-	if support.NeedsFloat32(d.Backend, m, &gpu) {
+	if support.NeedsFloat32(d.Backend, model, &gpu) {
 		widenToFP32(&deployment)
 	}
 

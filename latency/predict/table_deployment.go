@@ -45,22 +45,22 @@ var tpFolderPattern = regexp.MustCompile(`^tp(\d+)$`)
 
 // validateTableDeployment rejects a folder of operator tables that were measured for another deployment.
 func validateTableDeployment(folder string, s *roofline.Setup) error {
-	var d tableDeployment
+	var measured tableDeployment
 	source := filepath.Join(folder, DescriptionFile)
-	err := readJSON(source, &d,
+	err := readJSON(source, &measured,
 		`{"gpu": "h100-sxm", "model_name": "llama-3.1-8b", "tensor_parallel_size": 1, "weights": "bf16"}`)
 	if errors.Is(err, fs.ErrNotExist) {
 		// Without the file, only a folder name such as tp2 says what was measured.
 		source, err = "the folder's name", nil
 		if size := tpFolderPattern.FindStringSubmatch(filepath.Base(folder)); size != nil {
-			d.TP, _ = strconv.Atoi(size[1])
+			measured.TP, _ = strconv.Atoi(size[1])
 		}
 	}
 	if err != nil {
 		return invalid.InFile(source, err)
 	}
 
-	for _, f := range d.compareWith(s) {
+	for _, f := range measured.compareWith(s) {
 		// A missing field reads as "" or "0", and matches any run.
 		if f.tableValue != "" && f.tableValue != "0" && !f.matches {
 			return usererr.New("the tables were measured with %s %s according to %s, but this run has %s",

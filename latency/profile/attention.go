@@ -17,7 +17,7 @@ type kernelKey struct {
 
 // addAttentionKernel adds an attention row: a prefill of isl tokens after step cached ones, or a decode over
 // isl + step tokens. Zero KV heads means one per query head.
-func addAttentionKernel(p *Operators, r *table.Row) {
+func addAttentionKernel(ops *Operators, r *table.Row) {
 	format, err := precision.Find(r.Text("kv_cache_dtype"))
 	if err != nil {
 		r.Fail("kv_cache_dtype", r.Text("kv_cache_dtype"), "a number format")
@@ -57,37 +57,37 @@ func addAttentionKernel(p *Operators, r *table.Row) {
 		return
 	}
 
-	if p.attentionKernels[key] == nil {
-		p.attentionKernels[key] = newSites(format, key.headDim, key.window, p.gpu)
+	if ops.attentionKernels[key] == nil {
+		ops.attentionKernels[key] = newSites(format, key.headDim, key.window, ops.gpu)
 	}
-	p.addSite(p.attentionKernels[key], size, length, r)
+	ops.addSite(ops.attentionKernels[key], size, length, r)
 }
 
 // kernelAttentionMs returns the mean attention time per layer. ok is false if any kernel of the pass
 // was not measured.
-func (p *Operators) kernelAttentionMs(s *work.Sums) (ms float64, origin latency.Provenance, ok bool) {
+func (ops *Operators) kernelAttentionMs(s *work.Sums) (ms float64, origin latency.Provenance, ok bool) {
 	isMixed := s.PrefillNew > 0 && s.DecodeNew > 0
-	if len(p.attentionKernels) == 0 || (p.deployment.UnpackedDecode && isMixed) {
+	if len(ops.attentionKernels) == 0 || (ops.deployment.UnpackedDecode && isMixed) {
 		return 0, 0, false // the tables have no mixed batches
 	}
 
 	us := 0.0
-	for _, o := range p.deployment.AttentionOps(s, nil) {
-		kernelUs, kernelOrigin, ok := p.kernelUs(&o)
+	for _, o := range ops.deployment.AttentionOps(s, nil) {
+		kernelUs, kernelOrigin, ok := ops.kernelUs(&o)
 		if !ok {
 			return 0, 0, false
 		}
 		us += float64(kernelUs * float64(o.Times))
 		origin = max(origin, kernelOrigin)
 	}
-	return us / float64(p.deployment.Model.Depth()) / 1e3, origin, true
+	return us / float64(ops.deployment.Model.Depth()) / 1e3, origin, true
 }
 
 // kernelUs returns the time of an attention kernel in µs. If chunks after cached tokens were not
 // measured, it scales the time of the whole prompt by the ratio of their speed-of-light times.
-func (p *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance, ok bool) {
+func (ops *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance, ok bool) {
 	s := &o.Shape
-	if chunks := p.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, true}]; s.Before > 0 {
+	if chunks := ops.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, true}]; s.Before > 0 {
 		us, origin, ok = chunks.At(
 			Size{s.New, s.Seqs * float64(s.Heads), s.Seqs * float64(s.KVHeads)},
 			s.Before,
@@ -97,7 +97,7 @@ func (p *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance,
 		}
 	}
 
-	sites := p.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, false}]
+	sites := ops.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, false}]
 	length := o.Shape.New + o.Shape.Before
 	us, origin, ok = sites.At(
 		Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)},
@@ -109,7 +109,7 @@ func (p *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance,
 		chunkOp, promptOp :=
 			work.AttentionOp(o.Class, o.Format, o.Shape),
 			work.AttentionOp(o.Class, o.Format, promptShape)
-		us *= speedOfLightUs(&chunkOp, p.gpu) / speedOfLightUs(&promptOp, p.gpu)
+		us *= speedOfLightUs(&chunkOp, ops.gpu) / speedOfLightUs(&promptOp, ops.gpu)
 		origin = max(origin, latency.Interpolated)
 	}
 	return us, origin, ok

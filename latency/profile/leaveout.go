@@ -18,16 +18,16 @@ type LeftOut struct {
 
 // LeaveOut cross-validates the kernel tables. It calls visit for each measurement with its whole
 // shape held out, and for each interior point with only that point held out.
-func (p *Operators) LeaveOut(visit func(LeftOut)) {
-	p.eachKind(func(format string, s *Sites) {
+func (ops *Operators) LeaveOut(visit func(LeftOut)) {
+	ops.eachKind(func(format string, s *Sites) {
 		s.leaveOutShapes(func(m, p float64) { visit(LeftOut{format, true, m, p}) })
 		s.leaveOutPoints(func(m, p float64) { visit(LeftOut{format, false, m, p}) })
 	})
 }
 
 // Each calls visit for each measured kernel with its time in ms.
-func (p *Operators) Each(visit func(o *work.Op, ms float64)) {
-	p.eachKind(func(_ string, s *Sites) {
+func (ops *Operators) Each(visit func(o *work.Op, ms float64)) {
+	ops.eachKind(func(_ string, s *Sites) {
 		for _, t := range s.sites {
 			for j, length := range t.curve.root.axisValues {
 				visit(new(s.opFor(t.size, length)), t.curve.root.children[j].time/1e3)
@@ -36,16 +36,16 @@ func (p *Operators) Each(visit func(o *work.Op, ms float64)) {
 	})
 }
 
-func (p *Operators) eachKind(visit func(format string, s *Sites)) {
-	for _, format := range slices.Sorted(maps.Keys(p.gemmsByFormat)) {
-		visit(format, p.gemmsByFormat[format])
+func (ops *Operators) eachKind(visit func(format string, s *Sites)) {
+	for _, format := range slices.Sorted(maps.Keys(ops.gemmsByFormat)) {
+		visit(format, ops.gemmsByFormat[format])
 	}
 
-	keys := slices.SortedFunc(maps.Keys(p.attentionKernels), func(a, b kernelKey) int {
+	keys := slices.SortedFunc(maps.Keys(ops.attentionKernels), func(a, b kernelKey) int {
 		return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b))
 	})
 	for _, k := range keys {
-		visit(k.cacheFormat, p.attentionKernels[k])
+		visit(k.cacheFormat, ops.attentionKernels[k])
 	}
 }
 

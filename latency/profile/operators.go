@@ -54,15 +54,15 @@ var partOrder = []string{
 }
 
 // Op returns the time of one execution of an operator, ms.
-func (p *Operators) Op(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
-	if o.Class == work.Experts && p.expertTable != nil {
-		us, origin, ok := p.expertTable.At([]float64{o.Shape.Tokens, o.Shape.Distinct})
+func (ops *Operators) Op(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
+	if o.Class == work.Experts && ops.expertTable != nil {
+		us, origin, ok := ops.expertTable.At([]float64{o.Shape.Tokens, o.Shape.Distinct})
 		return us / 1e3, origin, ok
 	}
-	if ms, origin, ok := p.sumOfPartsMs(o); ok {
+	if ms, origin, ok := ops.sumOfPartsMs(o); ok {
 		return ms, origin, true
 	}
-	if s := p.gemmsByFormat[o.Format.Name]; o.Class == work.GEMM && s != nil {
+	if s := ops.gemmsByFormat[o.Format.Name]; o.Class == work.GEMM && s != nil {
 		us, origin, ok := s.At(Size{o.Shape.N, o.Shape.K}, o.Shape.M)
 		return us / 1e3, origin, ok
 	}
@@ -70,7 +70,7 @@ func (p *Operators) Op(o *work.Op) (ms float64, origin latency.Provenance, ok bo
 }
 
 // sumOfPartsMs sums the measured parts of an operator.
-func (p *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
+func (ops *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
 	countsByPart, known := partsByOperator[o.Name]
 	if !known {
 		return 0, 0, false
@@ -84,7 +84,7 @@ func (p *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provena
 			continue
 		}
 
-		partUs, partOrigin, isMeasured := p.tablesByPart[name].At([]float64{size})
+		partUs, partOrigin, isMeasured := ops.tablesByPart[name].At([]float64{size})
 		if !isMeasured {
 			if optionalParts[name] {
 				continue
@@ -104,9 +104,9 @@ func (p *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provena
 // Attention returns the per-layer attention time of a pass in ms. It uses the whole-pass table if
 // there is one, otherwise the kernel tables. For the former, several prompts are merged into one
 // chunk with the same number of tokens and (query, key) pairs.
-func (p *Operators) Attention(s *work.Sums) (ms float64, origin latency.Provenance, ok bool) {
-	if p.attentionTable == nil {
-		return p.kernelAttentionMs(s)
+func (ops *Operators) Attention(s *work.Sums) (ms float64, origin latency.Provenance, ok bool) {
+	if ops.attentionTable == nil {
+		return ops.kernelAttentionMs(s)
 	}
 
 	chunk, before := s.Chunk()
@@ -115,23 +115,23 @@ func (p *Operators) Attention(s *work.Sums) (ms float64, origin latency.Provenan
 		context = max(0, (s.DecodeContext-s.DecodeNew)/decodes)
 	}
 
-	us, origin, ok := p.attentionTable.At([]float64{chunk, before, decodes, context})
+	us, origin, ok := ops.attentionTable.At([]float64{chunk, before, decodes, context})
 	if longest := s.DecodeLongest - 1; ok && longest > context {
-		us, origin = p.correctForSkew(us, origin, chunk, before, decodes, context, longest)
+		us, origin = ops.correctForSkew(us, origin, chunk, before, decodes, context, longest)
 	}
 	return us / 1e3, origin, ok
 }
 
 // correctForSkew corrects the equal-length time us for unequal decodes: a kernel runs until its longest
 // sequence finishes.
-func (p *Operators) correctForSkew(
+func (ops *Operators) correctForSkew(
 	us float64, origin latency.Provenance, chunk, before, decodes, context, longest float64,
 ) (float64, latency.Provenance) {
-	skew, skewOrigin, ok := p.skewTable.At([]float64{chunk, before, decodes, context / longest, longest})
+	skew, skewOrigin, ok := ops.skewTable.At([]float64{chunk, before, decodes, context / longest, longest})
 	if !ok {
 		return us, origin
 	}
-	longestUs, longestOrigin, ok := p.attentionTable.At([]float64{chunk, before, decodes, longest})
+	longestUs, longestOrigin, ok := ops.attentionTable.At([]float64{chunk, before, decodes, longest})
 	if !ok || longestUs < us {
 		return us, origin
 	}

@@ -37,7 +37,7 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 		return nil, err
 	}
 
-	p := &Passes{
+	passes := &Passes{
 		name:    filepath.Base(file),
 		prefill: NewTable(Linear, Linear),
 		decode:  NewTable(Linear, Linear),
@@ -53,9 +53,9 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 		}
 		switch {
 		case decodes > 0 && tokens == 0:
-			p.decode.Add([]float64{decodes, read}, ms)
+			passes.decode.Add([]float64{decodes, read}, ms)
 		case tokens > 0 && decodes == 0:
-			p.prefill.Add([]float64{tokens, read}, ms)
+			passes.prefill.Add([]float64{tokens, read}, ms)
 		default:
 			row.Fail("new_tokens", row.Text("new_tokens"), "above 0 if decode_seqs is 0, and 0 otherwise")
 		}
@@ -64,11 +64,11 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 		return nil, err
 	}
 
-	if p.decode.Len() == 0 || p.prefill.Len() == 0 {
+	if passes.decode.Len() == 0 || passes.prefill.Len() == 0 {
 		return nil, usererr.New("the table needs both kinds of forward passes, but has %d of decodes and %d of prompts",
-			p.decode.Len(), p.prefill.Len()).At(file)
+			passes.decode.Len(), passes.prefill.Len()).At(file)
 	}
-	return p, nil
+	return passes, nil
 }
 
 // Name returns, for example, "table passes.csv (40 passes of decodes, 12 of prompts)".

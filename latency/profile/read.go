@@ -17,7 +17,7 @@ import (
 // tableFormat is a table format, recognised by its columns.
 type tableFormat struct {
 	columns []string
-	addRow  func(p *Operators, r *table.Row)
+	addRow  func(ops *Operators, r *table.Row)
 }
 
 // tableFormats lists the formats allowed in an operator folder. Times are in µs per layer, except that the
@@ -26,8 +26,8 @@ var tableFormats = append(slices.Clone(kernelFormats), []tableFormat{
 	{[]string{"prefill_chunk", "kv_prefill", "n_decode", "kv_decode", "time_us"}, addAttention},
 	{[]string{"n", "pc", "kp", "kv_mean", "kv_big", "t_mean_us", "t_max_us", "t_skew_us"}, addSkew},
 	{[]string{"tokens", "activated_experts", "time_us"}, addExperts},
-	{[]string{"layer", "tokens", "time_us"}, func(p *Operators, r *table.Row) { addLayer(p, r, "tokens") }},
-	{[]string{"layer", "sequences", "time_us"}, func(p *Operators, r *table.Row) { addLayer(p, r, "sequences") }},
+	{[]string{"layer", "tokens", "time_us"}, func(ops *Operators, r *table.Row) { addLayer(ops, r, "tokens") }},
+	{[]string{"layer", "sequences", "time_us"}, func(ops *Operators, r *table.Row) { addLayer(ops, r, "sequences") }},
 }...)
 
 // kernelFormats give the kernel shape in every row, so they do not depend on a deployment.
@@ -60,25 +60,25 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 			Remedy("Give a folder with tables of measured operators.")
 	}
 
-	p := newOperators(d, g)
+	ops := newOperators(d, g)
 	for _, path := range paths {
 		f, err := input.Open(path)
 		if err != nil {
 			return nil, err
 		}
-		err = p.readTable(path, f, tableFormats)
+		err = ops.readTable(path, f, tableFormats)
 		f.Close()
 		if err != nil {
 			return nil, err
 		}
 	}
-	return p, nil
+	return ops, nil
 }
 
 // ReadKernels reads one table of GEMM or attention kernels.
 func ReadKernels(file string, r io.Reader, g *hardware.GPU) (*Operators, error) {
-	p := newOperators(nil, g)
-	return p, p.readTable(file, r, kernelFormats)
+	ops := newOperators(nil, g)
+	return ops, ops.readTable(file, r, kernelFormats)
 }
 
 func newOperators(d *work.Deployment, g *hardware.GPU) *Operators {
@@ -92,7 +92,7 @@ func newOperators(d *work.Deployment, g *hardware.GPU) *Operators {
 }
 
 // readTable reads a table in any of the given formats.
-func (p *Operators) readTable(file string, r io.Reader, formats []tableFormat) error {
+func (ops *Operators) readTable(file string, r io.Reader, formats []tableFormat) error {
 	t, err := table.Read(file, r)
 	if err != nil {
 		return err
@@ -107,8 +107,8 @@ func (p *Operators) readTable(file string, r io.Reader, formats []tableFormat) e
 			return usererr.New("%s has only a header", file).Remedy("Add the measured rows, or remove the file.")
 		}
 		for row := range t.Rows() {
-			p.Rows++
-			format.addRow(p, row)
+			ops.Rows++
+			format.addRow(ops, row)
 		}
 		return t.Err()
 	}
@@ -123,52 +123,52 @@ func (p *Operators) readTable(file string, r io.Reader, formats []tableFormat) e
 
 // addLayer adds one part of a layer. GEMMs extrapolate with their speed-of-light time, other parts
 // in proportion to their size.
-func addLayer(p *Operators, r *table.Row, column string) {
+func addLayer(ops *Operators, r *table.Row, column string) {
 	name, size := r.Text("layer"), r.Number(column)
 	if !slices.Contains(partOrder, name) {
 		r.Fail("layer", name, "one of "+strings.Join(partOrder, ", "))
 		return
 	}
 
-	if p.tablesByPart[name] == nil {
+	if ops.tablesByPart[name] == nil {
 		t := NewTable(Linear)
 		t.Light = func(point []float64) float64 {
-			if us := p.peakUs(name, point[0]); us > 0 {
+			if us := ops.peakUs(name, point[0]); us > 0 {
 				return us
 			}
 			return point[0]
 		}
-		p.tablesByPart[name] = t
+		ops.tablesByPart[name] = t
 	}
 
-	if us := r.Number("time_us"); us >= p.peakUs(name, size) {
-		p.tablesByPart[name].Add([]float64{size}, us)
+	if us := r.Number("time_us"); us >= ops.peakUs(name, size) {
+		ops.tablesByPart[name].Add([]float64{size}, us)
 	} else {
-		p.Rejected++
+		ops.Rejected++
 	}
 }
 
 // peakUs returns the speed-of-light time of a part that is a GEMM, otherwise 0.
-func (p *Operators) peakUs(part string, size float64) float64 {
-	ops := p.deployment.TokenOps(size, nil)
+func (ops *Operators) peakUs(part string, size float64) float64 {
+	candidates := ops.deployment.TokenOps(size, nil)
 	if part == "lm_head" {
-		ops = p.deployment.HeadOps(size, nil)
+		candidates = ops.deployment.HeadOps(size, nil)
 	}
-	for i := range ops {
-		if o := &ops[i]; o.Class == work.GEMM &&
+	for i := range candidates {
+		if o := &candidates[i]; o.Class == work.GEMM &&
 			len(partsByOperator[o.Name]) == 1 &&
 			partsByOperator[o.Name][part] == 1 {
-			return speedOfLightUs(o, p.gpu)
+			return speedOfLightUs(o, ops.gpu)
 		}
 	}
 	return 0
 }
 
 // addAttention adds the attention of a pass.
-func addAttention(p *Operators, r *table.Row) {
-	if p.attentionTable == nil {
-		p.attentionTable = NewTable(Quadratic, Linear, Linear, Linear)
-		p.attentionTable.Light = p.attentionPeakUs
+func addAttention(ops *Operators, r *table.Row) {
+	if ops.attentionTable == nil {
+		ops.attentionTable = NewTable(Quadratic, Linear, Linear, Linear)
+		ops.attentionTable.Light = ops.attentionPeakUs
 	}
 
 	point := []float64{
@@ -177,10 +177,10 @@ func addAttention(p *Operators, r *table.Row) {
 		r.Number("n_decode"),
 		r.Number("kv_decode"),
 	}
-	if us := r.Number("time_us"); us >= p.attentionPeakUs(point) {
-		p.attentionTable.Add(point, us)
+	if us := r.Number("time_us"); us >= ops.attentionPeakUs(point) {
+		ops.attentionTable.Add(point, us)
 	} else {
-		p.Rejected++
+		ops.Rejected++
 	}
 }
 
@@ -191,7 +191,7 @@ const minSkew = 0.1
 // addSkew adds a measurement of unequal decodes. The pass has pc prefill tokens after kp cached
 // ones, and n decodes with mean context kv_mean and maximum kv_big. The three times are for all
 // decodes at the mean, all at the maximum, and the actual mix.
-func addSkew(p *Operators, r *table.Row) {
+func addSkew(ops *Operators, r *table.Row) {
 	meanUs := r.Optional("t_mean_us")
 	maxUs := r.Optional("t_max_us")
 	mixedUs := r.Optional("t_skew_us")
@@ -200,11 +200,11 @@ func addSkew(p *Operators, r *table.Row) {
 		return
 	}
 
-	if p.skewTable == nil {
-		p.skewTable = NewTable(Linear, Linear, Linear, Linear, Linear)
+	if ops.skewTable == nil {
+		ops.skewTable = NewTable(Linear, Linear, Linear, Linear, Linear)
 	}
 	skew := (mixedUs - meanUs) / (maxUs - meanUs)
-	p.skewTable.Add(
+	ops.skewTable.Add(
 		[]float64{
 			r.Number("pc"),
 			r.Number("kp"),
@@ -217,7 +217,7 @@ func addSkew(p *Operators, r *table.Row) {
 }
 
 // attentionPeakUs returns the per-layer speed-of-light time of prefill plus decode attention.
-func (p *Operators) attentionPeakUs(point []float64) float64 {
+func (ops *Operators) attentionPeakUs(point []float64) float64 {
 	s := work.Sums{
 		PrefillNew: point[0], PrefillBefore: point[1], DecodeSeqs: point[2],
 		DecodeNew: point[2], DecodeContext: point[2] * (point[3] + 1),
@@ -228,51 +228,51 @@ func (p *Operators) attentionPeakUs(point []float64) float64 {
 	}
 
 	us := 0.0
-	for _, o := range p.deployment.AttentionOps(&s, nil) {
-		us += speedOfLightUs(&o, p.gpu)
+	for _, o := range ops.deployment.AttentionOps(&s, nil) {
+		us += speedOfLightUs(&o, ops.gpu)
 	}
 	return us
 }
 
 // addExperts adds an expert layer.
-func addExperts(p *Operators, r *table.Row) {
-	if p.expertTable == nil {
-		p.expertTable = NewTable(Linear, Linear)
-		p.expertTable.Light = func(point []float64) float64 {
-			o := p.deployment.ExpertLayer(
-				point[0]*float64(p.deployment.Model.Routed().TopK),
+func addExperts(ops *Operators, r *table.Row) {
+	if ops.expertTable == nil {
+		ops.expertTable = NewTable(Linear, Linear)
+		ops.expertTable.Light = func(point []float64) float64 {
+			o := ops.deployment.ExpertLayer(
+				point[0]*float64(ops.deployment.Model.Routed().TopK),
 				point[1],
 			)
-			return speedOfLightUs(&o, p.gpu)
+			return speedOfLightUs(&o, ops.gpu)
 		}
 	}
 
-	if p.deployment.Model.Routed() == nil {
+	if ops.deployment.Model.Routed() == nil {
 		r.Fail(
 			"activated_experts",
 			r.Text("activated_experts"),
-			"absent, since "+p.deployment.Model.Name+" has no experts",
+			"absent, since "+ops.deployment.Model.Name+" has no experts",
 		)
 		return
 	}
 
 	point := []float64{r.Number("tokens"), r.Number("activated_experts")}
-	if us := r.Number("time_us"); us >= p.expertTable.Light(point) {
-		p.expertTable.Add(point, us)
+	if us := r.Number("time_us"); us >= ops.expertTable.Light(point) {
+		ops.expertTable.Add(point, us)
 	} else {
-		p.Rejected++
+		ops.Rejected++
 	}
 }
 
 // addGEMM adds a matrix product of any shape.
-func addGEMM(p *Operators, r *table.Row) {
+func addGEMM(ops *Operators, r *table.Row) {
 	f, err := precision.Find(r.Text("gemm_dtype"))
 	if err != nil {
 		r.Fail("gemm_dtype", r.Text("gemm_dtype"), "a number format")
 		return
 	}
-	if p.gemmsByFormat[f.Name] == nil {
-		p.gemmsByFormat[f.Name] = NewProducts(f, p.gpu)
+	if ops.gemmsByFormat[f.Name] == nil {
+		ops.gemmsByFormat[f.Name] = NewProducts(f, ops.gpu)
 	}
 
 	size, rows := Size{r.Number("n"), r.Number("k")}, r.Number("m")
@@ -280,14 +280,14 @@ func addGEMM(p *Operators, r *table.Row) {
 		r.Fail("m", r.Text("m"), "at least 1, like n and k")
 		return
 	}
-	p.addSite(p.gemmsByFormat[f.Name], size, rows, r)
+	ops.addSite(ops.gemmsByFormat[f.Name], size, rows, r)
 }
 
 // addSite adds a measured kernel with the latency of a row.
-func (p *Operators) addSite(s *Sites, size Size, length float64, r *table.Row) {
+func (ops *Operators) addSite(s *Sites, size Size, length float64, r *table.Row) {
 	if us := r.Number("latency") * 1e3; us >= s.peakUs(size, length) {
 		s.Add(size, length, us)
 	} else {
-		p.Rejected++
+		ops.Rejected++
 	}
 }

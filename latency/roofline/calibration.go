@@ -150,7 +150,7 @@ func (s *Setup) Floors() (floors Factors) {
 // for the groups of host time. They double on GPUs without kernel tables, and for old engine versions,
 // whose kernels are not those of the tables.
 func (s *Setup) Ceilings() Factors {
-	f := Factors{
+	ceilings := Factors{
 		Compute:       1.5,
 		Memory:        1.5,
 		Context:       1.5,
@@ -169,9 +169,9 @@ func (s *Setup) Ceilings() Factors {
 		LatentSetup:   3,
 	}
 	if scope := s.Scope(); scope.Vendor != calibration.NVIDIA || scope.Generation == h20 || scope.Version() > 0 {
-		for g := range f {
-			f[g] *= 2
+		for g := range ceilings {
+			ceilings[g] *= 2
 		}
 	}
-	return f
+	return ceilings
 }

@@ -62,43 +62,43 @@ func Common(engine string, experts bool) (Calibration, bool) {
 	return summarize(calibration.Scope{Engine: engine, Generation: "*", GPU: "*", Format: "*"}, experts)
 }
 
-func summarize(s calibration.Scope, experts bool) (Calibration, bool) {
-	s.Kind, s.Layout = calibration.Kind(experts), calibration.Tensor
-	c := Calibration{
-		Engine:  s.Engine,
-		GPU:     s.GPU,
-		Weights: s.Format,
+func summarize(scope calibration.Scope, experts bool) (Calibration, bool) {
+	scope.Kind, scope.Layout = calibration.Kind(experts), calibration.Tensor
+	summary := Calibration{
+		Engine:  scope.Engine,
+		GPU:     scope.GPU,
+		Weights: scope.Format,
 		Experts: experts,
 		Factors: Unit(),
-		scope:   s,
+		scope:   scope,
 	}
-	if e, err := FindEngine(s.Engine); err != nil || e.GraphTokens == 0 {
-		return c, false
+	if e, err := FindEngine(scope.Engine); err != nil || e.GraphTokens == 0 {
+		return summary, false
 	}
 
 	for g := range Groups {
-		c.Factors[g] = calibration.Factor(calibration.Terms(), g.String(), s)
+		summary.Factors[g] = calibration.Factor(calibration.Terms(), g.String(), scope)
 	}
-	c.FrontMs = FrontMs * calibration.Factor(calibration.Terms(), calibration.FrontEnd, s)
+	summary.FrontMs = FrontMs * calibration.Factor(calibration.Terms(), calibration.FrontEnd, scope)
 
-	tpot, measured := calibration.FindErrors(calibration.TPOT, s)
-	ttft, _ := calibration.FindErrors(calibration.TTFT, s)
-	c.Runs = tpot.Runs
-	c.Deployments = tpot.Deployments
-	c.Borrowed = !measured || s.GPU == "*"
-	c.HeldOut = HeldOut{
+	tpot, measured := calibration.FindErrors(calibration.TPOT, scope)
+	ttft, _ := calibration.FindErrors(calibration.TTFT, scope)
+	summary.Runs = tpot.Runs
+	summary.Deployments = tpot.Deployments
+	summary.Borrowed = !measured || scope.GPU == "*"
+	summary.HeldOut = HeldOut{
 		tpot.ByDeployment[0],
 		tpot.ByDeployment[1],
 		tpot.ByDeployment[2],
 		ttft.ByDeployment[1],
 	}
-	c.Elsewhere = HeldOut{
+	summary.Elsewhere = HeldOut{
 		tpot.BySource[0],
 		tpot.BySource[1],
 		tpot.BySource[2],
 		ttft.BySource[1],
 	}
-	return c, true
+	return summary, true
 }
 
 // String describes the expected TPOT error.

@@ -23,24 +23,24 @@ func (m *Model) usesDeepGEMM() bool {
 }
 
 func (m *Model) compileExperts() *expertCost {
-	e := &expertCost{
+	cost := &expertCost{
 		law:          m.laws[lawKey{work.Experts, m.deployment.Weights[arch.Experts].Name, ""}],
 		computeGroup: Experts,
 		sortGroup:    ExpertSorting,
 	}
 	if m.usesDeepGEMM() {
-		e.computeGroup, e.sortGroup = Compute, Activations
+		cost.computeGroup, cost.sortGroup = Compute, Activations
 	}
 
 	for i := range m.deployment.Model.Layers {
 		if l := &m.deployment.Model.Layers[i]; l.FFN.Experts > 0 {
-			e.numLayers += float64(l.Count)
+			cost.numLayers += float64(l.Count)
 		}
 	}
 
 	pair, expert := m.deployment.ExpertLayer(1, 0), m.deployment.ExpertLayer(0, 1)
-	e.perPair, e.perExpert = e.law.Terms(&pair, &m.gpu), e.law.Terms(&expert, &m.gpu)
-	return e
+	cost.perPair, cost.perExpert = cost.law.Terms(&pair, &m.gpu), cost.law.Terms(&expert, &m.gpu)
+	return cost
 }
 
 // expertMs returns the price of all expert layers for the mean new tokens of a rank.

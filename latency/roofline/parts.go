@@ -63,11 +63,11 @@ func Unit() Factors {
 
 // scaledBy multiplies each group by its factor.
 func (p *Parts) scaledBy(f *Factors) Parts {
-	var w Parts
+	var scaled Parts
 	for g := range p {
-		w[g] = p[g] * f[g]
+		scaled[g] = p[g] * f[g]
 	}
-	return w
+	return scaled
 }
 
 // Low and High were the bounds of fitted factors.

@@ -61,8 +61,8 @@ func (m *Model) opMs(o *work.Op) float64 {
 
 	var parts Parts
 	m.addOp(o, &parts)
-	w := parts.scaledBy(&m.factors)
-	return max(w.Ms(), m.speedOfLightMs(o))
+	calibrated := parts.scaledBy(&m.factors)
+	return max(calibrated.Ms(), m.speedOfLightMs(o))
 }
 
 // speedOfLightMs returns the speed-of-light time of all executions of an operator.

@@ -95,13 +95,13 @@ func (p *stepPricer) prepare(ranks []latency.Pass) {
 		return
 	}
 
-	m := p.model
-	p.step = m.newStep(ranks)
+	model := p.model
+	p.step = model.newStep(ranks)
 	p.sizes = p.sizes[:0]
 	p.busyRanks = p.busyRanks[:0]
 	p.fixedMs = 0
 
-	expertMs := m.stepExpertMs(&p.step)
+	expertMs := model.stepExpertMs(&p.step)
 	idlePadding := int64(-1) // of the last idle rank
 	for i := range ranks {
 		r := &ranks[i]
@@ -115,7 +115,7 @@ func (p *stepPricer) prepare(ranks []latency.Pass) {
 			continue
 		}
 
-		ms := m.fixedMs(r, &p.step, expertMs)
+		ms := model.fixedMs(r, &p.step, expertMs)
 		p.fixedMs = max(p.fixedMs, ms)
 		if idle {
 			idlePadding = r.Padded

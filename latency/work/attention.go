@@ -124,7 +124,7 @@ func (d *Deployment) latentRates(l *arch.Layer) Rates {
 	heads, rank := shardSize(a.Heads, d.Layout.TP), float64(latent.KVRank)
 	expandedWidth := float64(heads * float64(latent.Nope+latent.Rope+latent.Value))
 	cachedBytes := d.Cache.Bytes * float64(a.CachedPerToken())
-	r := Rates{
+	rates := Rates{
 		Times: l.Count, Window: a.Reach(), Rereads: 1, Heads: int(heads),
 		Context: Rate{
 			Class:      LatentContext,
@@ -143,7 +143,7 @@ func (d *Deployment) latentRates(l *arch.Layer) Rates {
 		},
 		UpN: heads * float64(latent.Nope+latent.Value), UpK: rank, Up: d.Weights[arch.AttentionProj],
 	}
-	return r
+	return rates
 }
 
 // linearRates returns the rates of linear attention. Each sequence reads and writes its state once,

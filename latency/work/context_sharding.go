@@ -96,12 +96,12 @@ func (d *Deployment) DividesTokens() bool {
 func (d *Deployment) AttentionMessages(sums *Sums, dst []Op) []Op {
 	for i := range d.Model.Layers {
 		l := &d.Model.Layers[i]
-		divided := d.dividesQueries(&l.Attention) && sums.worthDividing(l.Attention.Reach())
-		if divided {
+		queriesDivided := d.dividesQueries(&l.Attention) && sums.worthDividing(l.Attention.Reach())
+		if queriesDivided {
 			dst = d.queryMessages(l, sums.PrefillNew, dst)
 		}
 		if d.ContextShards(&l.Attention) > 1 {
-			dst = d.contextMessages(l, sums, divided, dst)
+			dst = d.contextMessages(l, sums, queriesDivided, dst)
 		}
 	}
 	return dst
@@ -116,11 +116,11 @@ func (d *Deployment) headBytes(a *arch.Attention) (query, output float64) {
 	return bytesPerDim * float64(a.HeadDim), bytesPerDim * float64(a.HeadDim)
 }
 
-// queryMessages appends the two all-to-alls that give each GPU all heads of its share of t prompt tokens,
+// queryMessages appends the two all-to-alls that give each GPU all heads of its share of tokens prompt tokens,
 // and return the outputs (vLLM 0.35 attention/ops/shardq.py).
-func (d *Deployment) queryMessages(l *arch.Layer, t float64, dst []Op) []Op {
+func (d *Deployment) queryMessages(l *arch.Layer, tokens float64, dst []Op) []Op {
 	n := d.Layout.TP
-	sent := t * float64(n-1) / float64(n)
+	sent := tokens * float64(n-1) / float64(n)
 	query, output := d.headBytes(&l.Attention)
 	return append(dst,
 		Op{Name: "divide-queries", Class: AllToAll, Times: l.Count, Message: sent * query, Ranks: n},
@@ -132,10 +132,10 @@ func (d *Deployment) queryMessages(l *arch.Layer, t float64, dst []Op) []Op {
 // softmax sums, as under the backend a2a, SGLang's default; ag_rs moves as many bytes in two collectives.
 // The prompts of latent attention gather the cached context instead. divided says that each GPU has
 // only its share of the prompt tokens.
-func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, divided bool, dst []Op) []Op {
+func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, queriesDivided bool, dst []Op) []Op {
 	const fp32Bytes, candidateBytes = 4, 8 // a candidate is a score and a position
-	a := &l.Attention
-	shards := d.ContextShards(a)
+	attn := &l.Attention
+	shards := d.ContextShards(attn)
 	gather := func(name string, shardBytes float64) {
 		if shardBytes > 0 {
 			dst = append(dst, Op{
@@ -149,25 +149,25 @@ func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, divided bool, ds
 	}
 
 	attendingTokens := sums.Tokens()
-	if a.Latent != nil {
+	if attn.Latent != nil {
 		attendingTokens = sums.DecodeNew
 		gather("gather-context",
-			sums.PrefillBefore/float64(shards)*float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)
+			sums.PrefillBefore/float64(shards)*float64(attn.CachedPerToken())*attn.Entries()*d.Cache.Bytes)
 	}
 
 	// With a divided indexer, the best tokens of each shard are merged (sparse_attn_indexer.py).
-	if a.Index.Scores() && d.IndexShards(a) > 1 {
+	if attn.Index.Scores() && d.IndexShards(attn) > 1 {
 		selectingTokens := sums.Tokens()
-		if divided {
+		if queriesDivided {
 			selectingTokens = sums.DecodeNew
 		}
-		gather("gather-candidates", selectingTokens*float64(a.Index.TopK/max(1, a.Index.Pool))*candidateBytes)
+		gather("gather-candidates", selectingTokens*float64(attn.Index.TopK/max(1, attn.Index.Pool))*candidateBytes)
 	}
 
-	query, output := d.headBytes(a)
+	query, output := d.headBytes(attn)
 	gather("gather-queries", attendingTokens*query)
 	if attendingTokens > 0 {
-		partialBytes := float64(output) + float64(fp32Bytes*shardSize(a.Heads, d.Layout.TP))
+		partialBytes := float64(output) + float64(fp32Bytes*shardSize(attn.Heads, d.Layout.TP))
 		dst = append(dst, Op{
 			Name:    "merge-outputs",
 			Class:   AllToAll,

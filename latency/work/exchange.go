@@ -50,31 +50,31 @@ func (d *Deployment) Exchanging() bool {
 	return d.Model.MoE() && (d.Layout.DP > 1 || d.Exchange != Gather)
 }
 
-// ExchangeOps appends the collectives around the expert layers. t is the tokens of a rank: the mean
+// ExchangeOps appends the collectives around the expert layers. tokens is the tokens of a rank: the mean
 // over the ranks for [Gather], and otherwise the largest, since all ranks wait for that sender.
-func (d *Deployment) ExchangeOps(t float64, prompts bool, dst []Op) []Op {
-	if t <= 0 || !d.Exchanging() {
+func (d *Deployment) ExchangeOps(tokens float64, prompts bool, dst []Op) []Op {
+	if tokens <= 0 || !d.Exchanging() {
 		return dst
 	}
 
-	l, layers := d.Layout, MixtureOf(d.Model).Layers
-	n := l.StageGPUs()
+	layout, layers := d.Layout, MixtureOf(d.Model).Layers
+	numGPUs := layout.StageGPUs()
 	if d.Exchange == Gather {
-		totalBytes := bf16Bytes * t * float64(d.Model.Hidden) * float64(l.DP)
+		totalBytes := bf16Bytes * tokens * float64(d.Model.Hidden) * float64(layout.DP)
 		return append(dst,
-			Op{Name: "gather-tokens", Class: AllGather, Times: layers, Message: totalBytes, Ranks: n},
-			Op{Name: "scatter-sums", Class: ReduceScatter, Times: layers, Message: totalBytes, Ranks: n})
+			Op{Name: "gather-tokens", Class: AllGather, Times: layers, Message: totalBytes, Ranks: numGPUs},
+			Op{Name: "scatter-sums", Class: ReduceScatter, Times: layers, Message: totalBytes, Ranks: numGPUs})
 	}
 
 	f := d.Model.Routed()
 	route := Route{
 		Method:  d.Exchange.forStep(prompts),
-		GPUs:    n,
+		GPUs:    numGPUs,
 		Domain:  d.Domain,
 		Experts: f.Experts,
 		TopK:    f.TopK,
 	}
-	elements := t / float64(l.TP) * float64(f.ExpertInput(d.Model.Hidden)) // the GPUs of a rank share its tokens
+	elements := tokens / float64(layout.TP) * float64(f.ExpertInput(d.Model.Hidden)) // the GPUs of a rank share its tokens
 	dispatch, combine := route.Ops(elements, d.Weights[arch.Experts])
 	dispatch.Times, combine.Times = layers, layers
 	return append(dst, dispatch, combine)

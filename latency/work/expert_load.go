@@ -114,7 +114,7 @@ func (p *Placement) Loads(prefill, decode int64, counts []int32, visit func(rank
 	loads, i := make([]Load, p.numRanks), 0
 	for _, end := range p.layerEnds {
 		for clear(loads); i < end; i++ {
-			r, missProbability := &p.replicas[i], 1.0
+			replica, missProbability := &p.replicas[i], 1.0
 			for _, f := range factors {
 				missProbability = float64(missProbability * f[i])
 			}
@@ -122,15 +122,15 @@ func (p *Placement) Loads(prefill, decode int64, counts []int32, visit func(rank
 				float64(float64(decode)*p.decode.probabilities[i])
 
 			// Each recorded token of an expert goes to one of its replicas, all equally likely.
-			if counts != nil && counts[r.expert] > 0 {
-				pairs += float64(float64(counts[r.expert]) * r.tokenFraction)
-				missProbability = float64(missProbability * powProbability(1-r.tokenFraction, int64(counts[r.expert])))
+			if counts != nil && counts[replica.expert] > 0 {
+				pairs += float64(float64(counts[replica.expert]) * replica.tokenFraction)
+				missProbability = float64(missProbability * powProbability(1-replica.tokenFraction, int64(counts[replica.expert])))
 			}
 
-			load := &loads[r.rank]
+			load := &loads[replica.rank]
 			load.Pairs += pairs
 			load.Distinct += 1 - missProbability
-			if r.inHostMemory {
+			if replica.inHostMemory {
 				load.Host += 1 - missProbability
 			}
 		}

@@ -113,13 +113,13 @@ func fusedExpertOp(f precision.Format, matrices, hidden, width, pairs float64, s
 	}
 }
 
-// valueExpertsOp returns the routed value projections of t tokens as one GEMM with the same FLOPs
+// valueExpertsOp returns the routed value projections of tokens tokens as one GEMM with the same FLOPs
 // and weight reads. It assumes uniform routing.
-func (d *Deployment) valueExpertsOp(l *arch.Layer, t float64) Op {
+func (d *Deployment) valueExpertsOp(l *arch.Layer, tokens float64) Op {
 	a := &l.Attention
 	experts, topK := float64(a.ValueExperts), float64(a.ValueTopK)
-	touched := experts * (1 - powProbability(1-topK/experts, int64(math.Ceil(t))))
+	touched := experts * (1 - powProbability(1-topK/experts, int64(math.Ceil(tokens))))
 	width := shardSize(a.KVHeads, d.Layout.TP) * float64(a.HeadDim)
 	return gemm("value-experts", d.Weights[arch.AttentionProj], l.Count,
-		t*topK/touched, touched*width, float64(d.Model.Hidden))
+		tokens*topK/touched, touched*width, float64(d.Model.Hidden))
 }

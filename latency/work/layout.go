@@ -148,34 +148,34 @@ func (l Layout) validateRanges() error {
 
 // validate returns an error if the layout cannot shard the model.
 func (d *Deployment) validate() error {
-	l := d.Layout
-	if err := l.validateRanges(); err != nil {
+	layout := d.Layout
+	if err := layout.validateRanges(); err != nil {
 		return err
 	}
-	if l.DCP < 0 || l.TP%l.BlockSpan() != 0 {
-		return parallelSizeError("engine.decode_context_parallel_size", l.DCP, "divide the tensor-parallel size of %d",
-			l.TP)
+	if layout.DCP < 0 || layout.TP%layout.BlockSpan() != 0 {
+		return parallelSizeError("engine.decode_context_parallel_size", layout.DCP, "divide the tensor-parallel size of %d",
+			layout.TP)
 	}
 
 	moe := d.Model.MoE()
-	if moe && l.ExpertTP*l.ExpertEP != l.StageGPUs() {
-		return parallelSizeError("latency.expert_parallel_size", l.ExpertEP,
+	if moe && layout.ExpertTP*layout.ExpertEP != layout.StageGPUs() {
+		return parallelSizeError("latency.expert_parallel_size", layout.ExpertEP,
 			"divide the number of GPUs, %d (TP %d × DP %d)",
-			l.StageGPUs(), l.TP, l.DP)
+			layout.StageGPUs(), layout.TP, layout.DP)
 	}
-	if depth := d.Model.Depth(); depth < l.PP {
-		return parallelSizeError("latency.pipeline_parallel_size", l.PP, "be at most the %d layers of %s",
+	if depth := d.Model.Depth(); depth < layout.PP {
+		return parallelSizeError("latency.pipeline_parallel_size", layout.PP, "be at most the %d layers of %s",
 			depth, d.Model.Name)
 	}
 
 	for i := range d.Model.Layers {
 		a, f := &d.Model.Layers[i].Attention, &d.Model.Layers[i].FFN
-		if h := a.QueryHeads(); h%l.TP != 0 {
-			return parallelSizeError("engine.tensor_parallel_size", l.TP, "divide the %d attention heads of %s",
+		if h := a.QueryHeads(); h%layout.TP != 0 {
+			return parallelSizeError("engine.tensor_parallel_size", layout.TP, "divide the %d attention heads of %s",
 				h, d.Model.Name)
 		}
-		if f.Experts > 0 && f.Experts < l.ExpertEP {
-			return parallelSizeError("latency.expert_parallel_size", l.ExpertEP, "be at most the %d experts of %s",
+		if f.Experts > 0 && f.Experts < layout.ExpertEP {
+			return parallelSizeError("latency.expert_parallel_size", layout.ExpertEP, "be at most the %d experts of %s",
 				f.Experts, d.Model.Name)
 		}
 	}

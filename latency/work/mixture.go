@@ -36,7 +36,7 @@ func (x Mixture) String() string {
 // Curve returns the expert shares for a popularity curve. Each layer and curve gets a fixed
 // pseudo-random expert order, because real and random tokens favour unrelated experts.
 func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
-	s := &latency.RoutingProfile{}
+	profile := &latency.RoutingProfile{}
 	prefill, decode :=
 		popularityCurve(x.Experts, x.TopK, r.Prefill),
 		popularityCurve(x.Experts, x.TopK, r.Decode)
@@ -50,9 +50,9 @@ func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
 		for place, j := range descendingOrder(p) {
 			p[j], d[j] = prefill[place], decode[place]
 		}
-		s.Prefill, s.Decode = append(s.Prefill, p), append(s.Decode, d)
+		profile.Prefill, profile.Decode = append(profile.Prefill, p), append(profile.Decode, d)
 	}
-	return s
+	return profile
 }
 
 // descendingOrder returns the indices of values, sorted by decreasing value.
@@ -69,11 +69,11 @@ func descendingOrder(values []float64) []int {
 
 // Probabilities validates a profile and returns the probability that a token selects each expert,
 // per layer and phase. A missing phase copies the other phase.
-func (x Mixture) Probabilities(s *latency.RoutingProfile) (_ *latency.RoutingProfile, err error) {
+func (x Mixture) Probabilities(profile *latency.RoutingProfile) (_ *latency.RoutingProfile, err error) {
 	p := &latency.RoutingProfile{}
-	p.Prefill, err = x.phaseProbabilities("prefill", s.Prefill, s.Decode)
+	p.Prefill, err = x.phaseProbabilities("prefill", profile.Prefill, profile.Decode)
 	if err == nil {
-		p.Decode, err = x.phaseProbabilities("decode", s.Decode, s.Prefill)
+		p.Decode, err = x.phaseProbabilities("decode", profile.Decode, profile.Prefill)
 	}
 	return p, err
 }

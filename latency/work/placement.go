@@ -26,14 +26,14 @@ func (x Mixture) Arrange(e *latency.Experts, ranks int, usage *latency.RoutingPr
 			weights[j] += v
 		}
 
-		order, p := descendingOrder(weights), &layers[l]
-		p.Host = order[x.Experts-e.InHost:]
+		order, layer := descendingOrder(weights), &layers[l]
+		layer.Host = order[x.Experts-e.InHost:]
 		if e.Placement == "balanced" {
-			p.Ranks = balanceExperts(weights, ranks, e.Redundant)
+			layer.Ranks = balanceExperts(weights, ranks, e.Redundant)
 			continue
 		}
 
-		p.Ranks = make([][]int, ranks)
+		layer.Ranks = make([][]int, ranks)
 		for j := range x.Experts { // linear and round_robin are vLLM's expert_placement_strategy
 			rank, expert := j*ranks/x.Experts, j
 			switch e.Placement {
@@ -42,7 +42,7 @@ func (x Mixture) Arrange(e *latency.Experts, ranks int, usage *latency.RoutingPr
 			case "hot":
 				expert = order[j]
 			}
-			p.Ranks[rank] = append(p.Ranks[rank], expert)
+			layer.Ranks[rank] = append(layer.Ranks[rank], expert)
 		}
 	}
 	return layers

@@ -168,20 +168,20 @@ func expNegative(x float64) float64 {
 	return sum
 }
 
-// interpolate returns D(t) by linear interpolation.
-func (d *distinctTable) interpolate(t float64) float64 {
+// interpolate returns D(x) by linear interpolation.
+func (d *distinctTable) interpolate(x float64) float64 {
 	last := len(d.points) - 1
 
 	// Convert the token count to a position in points, whose spacing doubles with each octave.
-	doubled := max(0, bits.Len64(uint64(t))-octaveBits)
-	t = float64(pointsPerOctave*doubled) + t/float64(uint64(1)<<doubled)
-	if t >= float64(last) {
+	doubled := max(0, bits.Len64(uint64(x))-octaveBits)
+	x = float64(pointsPerOctave*doubled) + x/float64(uint64(1)<<doubled)
+	if x >= float64(last) {
 		return d.points[last]
 	}
 
-	i := int(t)
+	i := int(x)
 	low := d.points[i]
-	return low + float64((t-float64(i))*(d.points[i+1]-low))
+	return low + float64((x-float64(i))*(d.points[i+1]-low))
 }
 
 // Distinct returns the expected number of a layer's experts that a pass touches. Prefill and decode

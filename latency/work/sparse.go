@@ -54,19 +54,19 @@ func (d *Deployment) keyWidth(a *arch.Attention) float64 {
 }
 
 // latentOutputOps appends the MLA output projection, preceded by the per-group projection if any.
-func (d *Deployment) latentOutputOps(l *arch.Layer, t float64, dst []Op) []Op {
+func (d *Deployment) latentOutputOps(l *arch.Layer, tokens float64, dst []Op) []Op {
 	v, f := l.Attention.Latent, d.Weights[arch.AttentionProj]
 	width := shardSize(l.Attention.Heads, d.Layout.TP) * float64(v.Value)
 	if l.Attention.Gated {
-		dst = append(dst, gemm("output-gate", f, l.Count, t, width, float64(d.Model.Hidden)))
+		dst = append(dst, gemm("output-gate", f, l.Count, tokens, width, float64(d.Model.Hidden)))
 	}
 	if v.OutGroups > 0 {
 		groups := shardSize(v.OutGroups, d.Layout.TP)
 		dst = append(dst,
-			gemm("output-groups", f, l.Count, t, groups*float64(v.OutRank), width/groups))
+			gemm("output-groups", f, l.Count, tokens, groups*float64(v.OutRank), width/groups))
 		width = groups * float64(v.OutRank)
 	}
-	return append(dst, gemm("output", f, l.Count, t, float64(d.Model.Hidden), width))
+	return append(dst, gemm("output", f, l.Count, tokens, float64(d.Model.Hidden), width))
 }
 
 // SkippedPrefill returns the prefill tokens of p that replay layers skip (see [arch.Compression]),

@@ -155,13 +155,13 @@ func (s *Sums) Within(window int) Reach {
 	return reach
 }
 
-// windowPairs counts the (query, key) pairs of q new tokens after x cached tokens in window w.
-func windowPairs(q, x, w float64) float64 {
-	switch inside := w - x; {
-	case x >= w:
-		return q * w
-	case x+q > w:
-		return float64(inside*x) + float64(inside*(inside+1)/2) + float64((q-inside)*w)
+// windowPairs counts the (query, key) pairs of newTokens new tokens after cached cached tokens in window window.
+func windowPairs(newTokens, cached, window float64) float64 {
+	switch inside := window - cached; {
+	case cached >= window:
+		return newTokens * window
+	case cached+newTokens > window:
+		return float64(inside*cached) + float64(inside*(inside+1)/2) + float64((newTokens-inside)*window)
 	}
-	return float64(q*x) + float64(q*(q+1)/2)
+	return float64(newTokens*cached) + float64(newTokens*(newTokens+1)/2)
 }

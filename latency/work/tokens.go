@@ -11,10 +11,10 @@ func (d *Deployment) Ops(sums *Sums, dst []Op) []Op {
 	return d.HeadOps(sums.Sampled, dst)
 }
 
-// TokenOps appends the operators that depend only on a rank's new token count t: projections, MLPs,
+// TokenOps appends the operators that depend only on a rank's new token count tokens: projections, MLPs,
 // elementwise kernels and all-reduces.
-func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
-	if t <= 0 {
+func (d *Deployment) TokenOps(tokens float64, dst []Op) []Op {
+	if tokens <= 0 {
 		return dst
 	}
 
@@ -23,15 +23,15 @@ func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
 		Name:  "embedding",
 		Class: Stream,
 		Times: 1,
-		Moved: 2 * bf16Bytes * t * hidden,
-		Shape: Shape{Tokens: t},
+		Moved: 2 * bf16Bytes * tokens * hidden,
+		Shape: Shape{Tokens: tokens},
 	})
 	for i := range d.Model.Layers {
 		l := &d.Model.Layers[i]
-		dst = d.projectionOps(l, t, dst)
-		dst = d.mlpOps(l, t, dst)
-		dst = append(dst, d.elementwiseOp(l, t))
-		dst = d.layerMessages(l, t, dst)
+		dst = d.projectionOps(l, tokens, dst)
+		dst = d.mlpOps(l, tokens, dst)
+		dst = append(dst, d.elementwiseOp(l, tokens))
+		dst = d.layerMessages(l, tokens, dst)
 	}
 
 	if n := d.Layout.PP; n > 1 {
@@ -39,7 +39,7 @@ func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
 			Name:    "pipeline",
 			Class:   Send,
 			Times:   n - 1,
-			Message: bf16Bytes * t * hidden,
+			Message: bf16Bytes * tokens * hidden,
 			Ranks:   2,
 		})
 	}
@@ -50,50 +50,50 @@ func (d *Deployment) TokenOps(t float64, dst []Op) []Op {
 func shardSize(n, gpus int) float64 { return max(float64(n)/float64(gpus), 1) }
 
 // projectionOps appends the GEMMs before and after attention.
-func (d *Deployment) projectionOps(l *arch.Layer, t float64, dst []Op) []Op {
-	a := &l.Attention
+func (d *Deployment) projectionOps(l *arch.Layer, tokens float64, dst []Op) []Op {
+	attn := &l.Attention
 	hidden := float64(d.Model.Hidden)
 	tp := d.Layout.TP
 	format := d.Weights[arch.AttentionProj]
 	switch {
-	case a.Linear != nil:
-		s := a.Linear
+	case attn.Linear != nil:
+		s := attn.Linear
 		inputWidth := shardSize(s.Input(), tp)
 		return append(dst,
-			gemm("linear-in", format, l.Count, t, inputWidth, hidden),
-			gemm("output", format, l.Count, t, hidden, shardSize(s.ValueHeads*s.ValueDim, tp)))
-	case a.Latent != nil:
-		return d.latentProjectionOps(l, t, dst)
+			gemm("linear-in", format, l.Count, tokens, inputWidth, hidden),
+			gemm("output", format, l.Count, tokens, hidden, shardSize(s.ValueHeads*s.ValueDim, tp)))
+	case attn.Latent != nil:
+		return d.latentProjectionOps(l, tokens, dst)
 	}
 
-	queryHeads := shardSize(a.Heads, tp)
-	outputWidth := queryHeads * float64(a.HeadDim)
+	queryHeads := shardSize(attn.Heads, tp)
+	outputWidth := queryHeads * float64(attn.HeadDim)
 
 	// The gate is projected together with the queries, and is as wide.
-	if a.Gated {
+	if attn.Gated {
 		queryHeads *= 2
 	}
 
-	if a.ValueExperts > 0 {
-		dst = append(dst, d.valueExpertsOp(l, t))
+	if attn.ValueExperts > 0 {
+		dst = append(dst, d.valueExpertsOp(l, tokens))
 	}
-	qkv := float64(queryHeads*float64(a.HeadDim)) + d.keyWidth(a)
+	qkv := float64(queryHeads*float64(attn.HeadDim)) + d.keyWidth(attn)
 	return append(dst,
-		gemm("qkv", format, l.Count, t, qkv, hidden),
-		gemm("output", format, l.Count, t, hidden, outputWidth),
+		gemm("qkv", format, l.Count, tokens, qkv, hidden),
+		gemm("output", format, l.Count, tokens, hidden, outputWidth),
 	)
 }
 
 // latentProjectionOps appends the replicated MLA down-projections and the projections sharded by head.
 // AttentionOps counts the KV up-projection.
-func (d *Deployment) latentProjectionOps(l *arch.Layer, t float64, dst []Op) []Op {
-	a := &l.Attention
+func (d *Deployment) latentProjectionOps(l *arch.Layer, tokens float64, dst []Op) []Op {
+	attn := &l.Attention
 	hidden := float64(d.Model.Hidden)
 	format := d.Weights[arch.AttentionProj]
-	latent, heads := a.Latent, shardSize(a.Heads, d.Layout.TP)
-	if down := a.DownWidth(); down > 0 {
+	latent, heads := attn.Latent, shardSize(attn.Heads, d.Layout.TP)
+	if down := attn.DownWidth(); down > 0 {
 		dst = append(dst,
-			gemm("latent-down", d.Weights[arch.LatentDown], l.Count, t, float64(down), hidden))
+			gemm("latent-down", d.Weights[arch.LatentDown], l.Count, tokens, float64(down), hidden))
 	}
 
 	queryInput := float64(latent.QueryRank)
@@ -101,26 +101,26 @@ func (d *Deployment) latentProjectionOps(l *arch.Layer, t float64, dst []Op) []O
 		queryInput = hidden
 	}
 	dst = append(dst,
-		gemm("query-up", format, l.Count, t, heads*float64(latent.Nope+latent.Rope), queryInput))
-	if x := a.Index; x.Scores() {
+		gemm("query-up", format, l.Count, tokens, heads*float64(latent.Nope+latent.Rope), queryInput))
+	if x := attn.Index; x.Scores() {
 		w := d.Weights[arch.LatentDown]
 		dst = append(dst,
-			gemm("index-query", w, l.Count, t, float64(x.Heads*x.Dim), queryInput),
-			gemm("index-key", w, l.Count, t, float64(x.Dim+x.Heads), hidden))
+			gemm("index-query", w, l.Count, tokens, float64(x.Heads*x.Dim), queryInput),
+			gemm("index-key", w, l.Count, tokens, float64(x.Dim+x.Heads), hidden))
 	}
-	return d.latentOutputOps(l, t, dst)
+	return d.latentOutputOps(l, tokens, dst)
 }
 
 // mlpOps appends the dense GEMMs of the feed-forward block: MLP, router and shared expert.
-func (d *Deployment) mlpOps(l *arch.Layer, t float64, dst []Op) []Op {
+func (d *Deployment) mlpOps(l *arch.Layer, tokens float64, dst []Op) []Op {
 	ffn := &l.FFN
 	hidden := float64(d.Model.Hidden)
 	tp := d.Layout.TP
 	addUpAndDown := func(name string, c arch.Component, width int) {
 		w := shardSize(width, tp)
 		dst = append(dst,
-			gemm(name+"-up", d.Weights[c], l.Count, t, float64(ffn.Matrices-1)*w, hidden),
-			gemm(name+"-down", d.Weights[c], l.Count, t, hidden, w))
+			gemm(name+"-up", d.Weights[c], l.Count, tokens, float64(ffn.Matrices-1)*w, hidden),
+			gemm(name+"-down", d.Weights[c], l.Count, tokens, hidden, w))
 	}
 
 	if ffn.Width > 0 {
@@ -128,14 +128,14 @@ func (d *Deployment) mlpOps(l *arch.Layer, t float64, dst []Op) []Op {
 	}
 	if ffn.Experts > 0 {
 		dst = append(dst,
-			gemm("router", d.Weights[arch.Router], l.Count, t, float64(ffn.Experts), hidden))
+			gemm("router", d.Weights[arch.Router], l.Count, tokens, float64(ffn.Experts), hidden))
 	}
 
 	// Latent experts work in a hidden size of their own, so tokens are projected into it and back.
 	if n, w := float64(ffn.ExpertHidden), d.Weights[arch.SharedExperts]; n > 0 {
 		dst = append(dst,
-			gemm("experts-in", w, l.Count, t, n, hidden),
-			gemm("experts-out", w, l.Count, t, hidden, n),
+			gemm("experts-in", w, l.Count, tokens, n, hidden),
+			gemm("experts-out", w, l.Count, tokens, hidden, n),
 		)
 	}
 	if ffn.SharedWidth > 0 {
@@ -148,7 +148,7 @@ func (d *Deployment) mlpOps(l *arch.Layer, t float64, dst []Op) []Op {
 const StreamKernels = 4
 
 // elementwiseOp returns a layer's memory-bound kernels: two norms, rotary embedding and activation.
-func (d *Deployment) elementwiseOp(l *arch.Layer, t float64) Op {
+func (d *Deployment) elementwiseOp(l *arch.Layer, tokens float64) Op {
 	a, tp := &l.Attention, d.Layout.TP
 	attentionElements := 2 * (shardSize(a.Heads, tp) + 2*shardSize(a.KVHeads, tp)) * float64(a.HeadDim)
 	switch {
@@ -168,16 +168,16 @@ func (d *Deployment) elementwiseOp(l *arch.Layer, t float64) Op {
 		Name:  "elementwise",
 		Class: Stream,
 		Times: StreamKernels * l.Count,
-		Moved: bf16Bytes * t * elements / StreamKernels,
-		Shape: Shape{Tokens: t},
+		Moved: bf16Bytes * tokens * elements / StreamKernels,
+		Shape: Shape{Tokens: tokens},
 	}
 }
 
 // layerMessages appends a layer's all-reduces under tensor parallelism: one after attention, and one
 // after the feed-forward block unless [Deployment.ExchangeOps] sums its results.
-func (d *Deployment) layerMessages(l *arch.Layer, t float64, dst []Op) []Op {
+func (d *Deployment) layerMessages(l *arch.Layer, tokens float64, dst []Op) []Op {
 	layout := d.Layout
-	size := bf16Bytes * t * float64(d.Model.Hidden)
+	size := bf16Bytes * tokens * float64(d.Model.Hidden)
 	allReduces := 2
 	if l.FFN.Width+l.FFN.Experts == 0 || (l.FFN.Experts > 0 && d.Exchanging()) {
 		allReduces = 1
@@ -194,9 +194,9 @@ func (d *Deployment) layerMessages(l *arch.Layer, t float64, dst []Op) []Op {
 	return dst
 }
 
-// HeadOps appends the LM head and the sampler for n sampled tokens.
-func (d *Deployment) HeadOps(n float64, dst []Op) []Op {
-	if n <= 0 {
+// HeadOps appends the LM head and the sampler for numSampled sampled tokens.
+func (d *Deployment) HeadOps(numSampled float64, dst []Op) []Op {
+	if numSampled <= 0 {
 		return dst
 	}
 	tp, vocab := d.Layout.TP, float64(d.Model.Vocab)
@@ -206,13 +206,13 @@ func (d *Deployment) HeadOps(n float64, dst []Op) []Op {
 		f = d.Weights[arch.Embedding]
 	}
 
-	dst = append(dst, gemm("head", f, 1, n, vocabShard, float64(d.Model.Hidden)))
+	dst = append(dst, gemm("head", f, 1, numSampled, vocabShard, float64(d.Model.Hidden)))
 	if tp > 1 {
 		dst = append(dst, Op{
 			Name:    "gather-logits",
 			Class:   AllGather,
 			Times:   1,
-			Message: bf16Bytes * n * vocab,
+			Message: bf16Bytes * numSampled * vocab,
 			Ranks:   tp,
 		})
 	}
@@ -220,7 +220,7 @@ func (d *Deployment) HeadOps(n float64, dst []Op) []Op {
 		Name:  "sampler",
 		Class: Sampling,
 		Times: 1,
-		Moved: 4 * n * vocab,
-		Shape: Shape{Seqs: n},
+		Moved: 4 * numSampled * vocab,
+		Shape: Shape{Seqs: numSampled},
 	})
 }

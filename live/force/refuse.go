@@ -32,37 +32,37 @@ func (r *Refusal) Error() string {
 
 // Refuse validates a call before anything is sent and returns a [*Refusal] or nil. It catches every
 // known case of silent truncation (vLLM 0.32).
-func Refuse(m Mode, n *trace.Node, limits Limits) error {
+func Refuse(m Mode, node *trace.Node, limits Limits) error {
 	refuse := func(why metrics.Reason, format string, args ...any) error {
-		return &Refusal{n.ID, n.Line, why, fmt.Sprintf(format, args...)}
+		return &Refusal{node.ID, node.Line, why, fmt.Sprintf(format, args...)}
 	}
 
-	totalTokens := int64(n.InputTokens) + int64(n.OutputTokens)
+	totalTokens := int64(node.InputTokens) + int64(node.OutputTokens)
 	switch {
-	case n.InputTokens == 0:
+	case node.InputTokens == 0:
 		return refuse(metrics.EmptyPrompt, "the prompt has no tokens")
-	case n.OutputTokens == 0:
+	case node.OutputTokens == 0:
 		return refuse(metrics.EmptyOutput, "the output has no tokens")
 	case limits.MaxModelLen > 0 && totalTokens > int64(limits.MaxModelLen):
 		return refuse(metrics.MaxModelLen, "%d prompt and %d output tokens exceed the server's context of %d",
-			n.InputTokens, n.OutputTokens, limits.MaxModelLen)
-	case limits.MaxPrompt > 0 && int(n.InputTokens) > limits.MaxPrompt:
+			node.InputTokens, node.OutputTokens, limits.MaxModelLen)
+	case limits.MaxPrompt > 0 && int(node.InputTokens) > limits.MaxPrompt:
 		return refuse(metrics.MaxModelLen, "a prompt of %d tokens exceeds the server's limit of %d",
-			n.InputTokens, limits.MaxPrompt)
-	case m.Level() >= Tokens && !Known(n.Input):
+			node.InputTokens, limits.MaxPrompt)
+	case m.Level() >= Tokens && !Known(node.Input):
 		return refuse(metrics.UnknownTokens, "the ids of the prompt are not in the trace (%s)", lengthAdvice(m))
-	case m.Level() >= Tokens && !Known(n.Output):
+	case m.Level() >= Tokens && !Known(node.Output):
 		return refuse(metrics.UnknownTokens, "the ids of the output are not in the trace (%s)", lengthAdvice(m))
 	}
 
 	if limits.Vocabulary > 0 && !limits.FoldIDs {
-		if id := Largest(n); id >= int64(limits.Vocabulary) {
+		if id := Largest(node); id >= int64(limits.Vocabulary) {
 			return refuse(metrics.OutsideVocabulary, "token id %d is outside the server's vocabulary of %d",
 				id, limits.Vocabulary)
 		}
 	}
 
-	s, err := SamplingOf(n, limits)
+	s, err := SamplingOf(node, limits)
 	if err != nil {
 		return refuse(metrics.Unsupported, "%v", err)
 	}

@@ -132,19 +132,19 @@ func (s *Sampling) topLogprobs() (n int) {
 	return n
 }
 
-// maxTokens returns the recorded output limit, or n if there is none.
-func (s *Sampling) maxTokens(n int) int {
+// maxTokens returns the recorded output limit, or fallback if there is none.
+func (s *Sampling) maxTokens(fallback int) int {
 	for _, name := range []string{"max_tokens", "max_completion_tokens", "max_output_tokens"} {
 		var limit int
 		if json.Unmarshal(s.values[name], &limit) == nil && limit > 0 {
 			return limit
 		}
 	}
-	return n
+	return fallback
 }
 
-// forcedRejectReason describes the first parameter that conflicts with forcing the tokens or the length, or returns "".
-func (s *Sampling) forcedRejectReason() string {
+// forcedRefusalReason describes the first parameter that conflicts with forcing the tokens or the length, or returns "".
+func (s *Sampling) forcedRefusalReason() string {
 	for _, name := range s.names {
 		value := s.values[name]
 		switch kind := paramKinds[name]; {
@@ -160,9 +160,9 @@ func (s *Sampling) forcedRejectReason() string {
 	return ""
 }
 
-// unforcedRejectReason is for the mode that forces nothing. It describes the first parameter that a completion request
+// unforcedRefusalReason is for the mode that forces nothing. It describes the first parameter that a completion request
 // cannot express, or that was redacted in the recording, or returns "".
-func (s *Sampling) unforcedRejectReason() string {
+func (s *Sampling) unforcedRefusalReason() string {
 	for _, name := range s.names {
 		notInCompletions := name == "tool_choice" || name == "text"
 		value := s.values[name]

@@ -34,9 +34,9 @@ func (m styledMode) Path() string { return m.Endpoint.Path }
 // Refuses implements [Mode].
 func (m styledMode) Refuses(s *Sampling) string {
 	if m.level == Floating {
-		return s.unforcedRejectReason()
+		return s.unforcedRefusalReason()
 	}
-	return s.forcedRejectReason()
+	return s.forcedRefusalReason()
 }
 
 // StyleOf returns the style of a mode of this package.

@@ -110,9 +110,9 @@ func (f Filler) Fold(ids []uint32, vocabulary int) {
 	}
 }
 
-// syntheticID returns the synthetic id of token j of a block or stream.
-func (f Filler) syntheticID(scope, source, j uint64) uint32 {
-	return uint32(f.firstID + mix64(scope+mix64(source+mix64(j)))%f.numIDs)
+// syntheticID returns the synthetic id of token offset of a block or stream.
+func (f Filler) syntheticID(scope, source, offset uint64) uint32 {
+	return uint32(f.firstID + mix64(scope+mix64(source+mix64(offset)))%f.numIDs)
 }
 
 // mix64 is the finaliser of SplitMix64: a bijection that spreads every bit.

@@ -33,26 +33,26 @@ func (t *expertTable) numForced() (n int) {
 }
 
 // usedExperts returns a call's experts: forced where its table has them, otherwise the model's own.
-func (s *Server) usedExperts(j *job, written int) *expertTable {
-	e := s.options.Experts
-	t := &expertTable{shape: [3]int{len(j.prompt) + written - 1, e.Layers, e.TopK}}
-	for p := range t.shape[0] {
-		for l := range e.Layers {
-			for k := range e.TopK {
-				t.ids = append(t.ids, int16((p*7+l*3+k)%e.Count))
+func (s *Server) usedExperts(j *job, outputTokens int) *expertTable {
+	experts := s.options.Experts
+	table := &expertTable{shape: [3]int{len(j.prompt) + outputTokens - 1, experts.Layers, experts.TopK}}
+	for p := range table.shape[0] {
+		for l := range experts.Layers {
+			for k := range experts.TopK {
+				table.ids = append(table.ids, int16((p*7+l*3+k)%experts.Count))
 			}
-			if offset := t.offset(p, l); j.forcedExperts != nil &&
+			if offset := table.offset(p, l); j.forcedExperts != nil &&
 				offset < len(j.forcedExperts.ids) &&
 				j.forcedExperts.ids[offset] >= 0 {
-				copy(t.ids[offset:offset+e.TopK], j.forcedExperts.ids[offset:])
+				copy(table.ids[offset:offset+experts.TopK], j.forcedExperts.ids[offset:])
 			}
 		}
 	}
 
-	if p := j.faults.WrongExpert; p > 0 && p <= t.shape[0] {
-		t.ids[t.offset(p-1, 0)] = int16((int(t.ids[t.offset(p-1, 0)]) + 1) % e.Count)
+	if p := j.faults.WrongExpert; p > 0 && p <= table.shape[0] {
+		table.ids[table.offset(p-1, 0)] = int16((int(table.ids[table.offset(p-1, 0)]) + 1) % experts.Count)
 	}
-	return t
+	return table
 }
 
 // encodeNPY encodes the table as a .npy file with one byte per expert.

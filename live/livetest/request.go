@@ -97,8 +97,8 @@ func (s *Server) handleCall(
 	}
 
 	received := s.recordRequest(r, body)
-	f := s.faultsFor(received)
-	if f.injectError(w, received) {
+	faults := s.faultsFor(received)
+	if faults.injectError(w, received) {
 		return
 	}
 
@@ -106,13 +106,13 @@ func (s *Server) handleCall(
 		writeError(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	j, apiErr := parse(f)
+	j, apiErr := parse(faults)
 	if apiErr != nil {
 		s.sendError(w, *stream, apiErr)
 		return
 	}
 
-	j.path, j.faults = received.Path, f
+	j.path, j.faults = received.Path, faults
 	s.runJob(w, r, j)
 }
 
@@ -156,7 +156,7 @@ func (s *Server) completionJob(req *completionRequest) (*job, *apiError) {
 }
 
 // generateJob validates a request to the token endpoint.
-func (s *Server) generateJob(req *generateRequest, f Faults) (*job, *apiError) {
+func (s *Server) generateJob(req *generateRequest, faults Faults) (*job, *apiError) {
 	if !s.options.ScaleOut {
 		return nil, &apiError{
 			http.StatusForbidden,
@@ -192,7 +192,7 @@ func (s *Server) generateJob(req *generateRequest, f Faults) (*job, *apiError) {
 		if apiErr := s.checkVocabulary(params.Trace); apiErr != nil {
 			return nil, apiErr
 		}
-		j.forcedIDs = s.truncate(params, j, f)
+		j.forcedIDs = s.truncate(params, j, faults)
 		j.maxTokens = len(j.forcedIDs)
 	}
 	return j, s.loadRouteTable(j, params.ExtraArgs)

@@ -20,15 +20,15 @@ type responseBuilder struct {
 // chunk returns one stream chunk.
 func (b *responseBuilder) chunk(ids []int32, last bool) map[string]any {
 	b.writtenTokens += len(ids)
-	c := map[string]any{"index": 0, "finish_reason": nil}
+	choice := map[string]any{"index": 0, "finish_reason": nil}
 	if last && !b.job.faults.NoFinish {
-		c["finish_reason"] = b.job.finishReason
+		choice["finish_reason"] = b.job.finishReason
 	}
-	b.addTokens(c, ids)
+	b.addTokens(choice, ids)
 	if last {
-		b.addExperts(c)
+		b.addExperts(choice)
 	}
-	return map[string]any{"id": "x", "model": b.server.options.Model, "choices": []any{c}}
+	return map[string]any{"id": "x", "model": b.server.options.Model, "choices": []any{choice}}
 }
 
 // usageEvent returns the usage event that follows the tokens.
@@ -48,12 +48,12 @@ func (b *responseBuilder) nonStreaming(ids []int32) map[string]any {
 }
 
 // addTokens adds ids to a choice if they were requested, and text on the completions endpoint.
-func (b *responseBuilder) addTokens(c map[string]any, ids []int32) {
+func (b *responseBuilder) addTokens(choice map[string]any, ids []int32) {
 	if b.job.returnIDs {
-		c["token_ids"] = ids
+		choice["token_ids"] = ids
 	}
 	if b.job.path == "/v1/completions" {
-		c["text"] = strings.Repeat("x", len(ids))
+		choice["text"] = strings.Repeat("x", len(ids))
 	}
 }
 
@@ -88,7 +88,7 @@ func (b *responseBuilder) addTimings(m map[string]any) {
 func durationMs(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // addExperts adds the experts that were used.
-func (b *responseBuilder) addExperts(c map[string]any) {
+func (b *responseBuilder) addExperts(choice map[string]any) {
 	e := b.server.options.Experts
 	if e == nil {
 		return
@@ -100,7 +100,7 @@ func (b *responseBuilder) addExperts(c map[string]any) {
 		b.server.mu.Unlock()
 	}
 	if e.Return {
-		c["routed_experts"] = base64.StdEncoding.EncodeToString(used.encodeNPY())
+		choice["routed_experts"] = base64.StdEncoding.EncodeToString(used.encodeNPY())
 	}
 }
 

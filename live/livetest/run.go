@@ -42,18 +42,18 @@ func (s *Server) runJob(w http.ResponseWriter, r *http.Request, j *job) {
 
 	firstTokenAt := time.Now()
 	ids := s.generateOutput(j)
-	a := &responseBuilder{server: s, job: j, startedAt: startedAt, firstTokenAt: firstTokenAt}
+	response := &responseBuilder{server: s, job: j, startedAt: startedAt, firstTokenAt: firstTokenAt}
 	if j.stream {
-		s.streamTokens(w, r, a, ids)
+		s.streamTokens(w, r, response, ids)
 	} else if sleep(r, time.Duration(len(ids))*s.options.PerOutput) {
 		s.cacheBlocks(j, ids)
-		writeJSON(w, http.StatusOK, a.nonStreaming(ids))
+		writeJSON(w, http.StatusOK, response.nonStreaming(ids))
 	}
 }
 
 // streamTokens writes the tokens as they come.
-func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, a *responseBuilder, ids []int32) {
-	faults := &a.job.faults
+func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, response *responseBuilder, ids []int32) {
+	faults := &response.job.faults
 	out := newStreamWriter(w, *faults)
 	if faults.InStream != "" {
 		out.writeEvent(errorObject(http.StatusBadRequest, faults.InStream))
@@ -67,7 +67,7 @@ func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, a *respons
 		if !sleep(r, time.Duration(end-start)*s.options.PerOutput) {
 			return
 		}
-		out.writeEvent(a.chunk(ids[start:end], end == len(ids)))
+		out.writeEvent(response.chunk(ids[start:end], end == len(ids)))
 		if faults.Comments {
 			out.writeText(": keep-alive\n\n")
 		}
@@ -87,9 +87,9 @@ func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, a *respons
 		}
 	}
 
-	s.cacheBlocks(a.job, ids)
-	if a.job.includeUsage && !faults.NoUsage {
-		out.writeEvent(a.usageEvent())
+	s.cacheBlocks(response.job, ids)
+	if response.job.includeUsage && !faults.NoUsage {
+		out.writeEvent(response.usageEvent())
 	}
 	if !faults.NoDone {
 		out.writeDone()

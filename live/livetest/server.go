@@ -176,14 +176,14 @@ func (s *Server) staticHandler(v any) http.HandlerFunc {
 }
 
 func (s *Server) handleDetokenize(w http.ResponseWriter, r *http.Request) {
-	var q struct {
+	var req struct {
 		Tokens []uint32 `json:"tokens"`
 	}
-	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+	if err := json.NewDecoder(r.Body).Decode(&req); err != nil {
 		writeError(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	writeJSON(w, http.StatusOK, map[string]string{"prompt": s.options.Detokenize(q.Tokens)})
+	writeJSON(w, http.StatusOK, map[string]string{"prompt": s.options.Detokenize(req.Tokens)})
 }
 
 func (s *Server) handleOpenAPI(w http.ResponseWriter, _ *http.Request) {

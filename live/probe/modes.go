@@ -73,9 +73,9 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 // reveals the kind of server behind a gateway. If all fail, the result is the failure that got furthest (see
 // trialProgress).
 func (p *Prober) tryEndpoints(
-	ctx context.Context, c *Capabilities, name string, endpoints func(*dialect.Dialect) []*dialect.Endpoint,
+	ctx context.Context, c *Capabilities, modeName string, endpoints func(*dialect.Dialect) []*dialect.Endpoint,
 ) Way {
-	best := Way{Mode: mustFindMode(name), Why: c.Dialect.Name + " has no way to force tokens"}
+	best := Way{Mode: mustFindMode(modeName), Why: c.Dialect.Name + " has no way to force tokens"}
 	var (
 		tried    []*dialect.Endpoint
 		furthest *wire.Answer
@@ -83,12 +83,12 @@ func (p *Prober) tryEndpoints(
 
 	for _, d := range c.Dialect.Candidates() {
 		for _, e := range endpoints(d) {
-			if slices.Contains(tried, e) || c.rulesOut(name, e, furthest) {
+			if slices.Contains(tried, e) || c.rulesOut(modeName, e, furthest) {
 				continue
 			}
 
 			tried = append(tried, e)
-			w, answer := p.tryMode(ctx, c, c.modeForEndpoint(name, e))
+			w, answer := p.tryMode(ctx, c, c.modeForEndpoint(modeName, e))
 			if c.Dialect == dialect.OpenAI && w.Works && w.Mode.Level() >= force.Tokens {
 				c.Dialect = d
 			}
@@ -102,23 +102,23 @@ func (p *Prober) tryEndpoints(
 	}
 
 	if furthest != nil {
-		best.Advice = adviceFor(c.Dialect, name, furthest)
+		best.Advice = adviceFor(c.Dialect, modeName, furthest)
 	}
 	return best
 }
 
 // rulesOut reports whether earlier trials make an endpoint pointless. For Length, another endpoint has answered with
 // the wrong length already. For Plugin, Length (c.Ways[0]) has worked on another path, so only that path is tried.
-func (c *Capabilities) rulesOut(name string, e *dialect.Endpoint, furthest *wire.Answer) bool {
-	if name == force.Length {
+func (c *Capabilities) rulesOut(modeName string, e *dialect.Endpoint, furthest *wire.Answer) bool {
+	if modeName == force.Length {
 		return furthest != nil && furthest.Failure == nil
 	}
-	return name == force.Plugin && c.Ways[0].Works && c.Ways[0].Mode.Path() != e.Path
+	return modeName == force.Plugin && c.Ways[0].Works && c.Ways[0].Mode.Path() != e.Path
 }
 
 // modeForEndpoint returns a mode for an endpoint, without the fields that its path is known to refuse.
-func (c *Capabilities) modeForEndpoint(name string, e *dialect.Endpoint) force.Mode {
-	m := force.In(mustFindMode(name), force.Style{Endpoint: e, Context: c.MaxModelLen})
+func (c *Capabilities) modeForEndpoint(modeName string, e *dialect.Endpoint) force.Mode {
+	m := force.In(mustFindMode(modeName), force.Style{Endpoint: e, Context: c.MaxModelLen})
 	for _, w := range c.Ways {
 		if w.Works && w.Mode.Path() == e.Path {
 			m = force.Without(m, force.StyleOf(w.Mode).Omitted()...)
@@ -140,16 +140,16 @@ func trialProgress(answer *wire.Answer) int {
 }
 
 // adviceFor returns how to enable a mode after a failed trial.
-func adviceFor(d *dialect.Dialect, name string, answer *wire.Answer) string {
+func adviceFor(d *dialect.Dialect, modeName string, answer *wire.Answer) string {
 	f := answer.Failure
-	if f == nil && len(answer.IDs) == 0 && name != force.Length {
+	if f == nil && len(answer.IDs) == 0 && modeName != force.Length {
 		return "no token ids come back, so forcing cannot be verified"
 	}
 	for _, r := range d.Advice.Remedies {
 		fitsWrongAnswer := f == nil && r.Status == 0 && r.Text == ""
 		fitsStatus := f != nil && (r.Status == 0 || r.Status == f.Status)
 		fitsFailure := fitsStatus && strings.Contains(f.Detail, r.Text)
-		if r.Mode == name && (fitsWrongAnswer || fitsFailure) {
+		if r.Mode == modeName && (fitsWrongAnswer || fitsFailure) {
 			return r.Advice
 		}
 	}

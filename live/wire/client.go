@@ -134,13 +134,13 @@ func (c *Client) Do(ctx context.Context, req *Request) *Answer {
 
 // do fills in a, and returns the call's failure or nil. After [DONE] it returns at once and leaves the rest of the body
 // to a goroutine, so that the wait for EOF is no part of the call's latency.
-func (c *Client) do(ctx context.Context, req *Request, a *Answer) *Failure {
+func (c *Client) do(ctx context.Context, req *Request, answer *Answer) *Failure {
 	ctx, watch, stop := c.withTimeouts(ctx)
 	tracedCtx, trip := keepalive.Follow(ctx, c.options.Now)
 	defer func() {
-		a.Reused = trip.Reused()
-		a.WrittenMs = trip.WrittenMs()
-		a.FirstByteMs = trip.FirstByteMs()
+		answer.Reused = trip.Reused()
+		answer.WrittenMs = trip.WrittenMs()
+		answer.FirstByteMs = trip.FirstByteMs()
 	}()
 
 	response, err := c.http.Do(newHTTPRequest(tracedCtx, req))
@@ -152,14 +152,14 @@ func (c *Client) do(ctx context.Context, req *Request, a *Answer) *Failure {
 	watch.touch()
 	body := response.Body
 	response.Body = watchedBody{body, watch}
-	r := &responseReader{answer: a, request: req, now: c.options.Now}
-	failure := r.receive(ctx, response)
+	reader := &responseReader{answer: answer, request: req, now: c.options.Now}
+	failure := reader.receive(ctx, response)
 
 	cleanUp := func() {
 		body.Close()
 		stop()
 	}
-	if !r.sawDone {
+	if !reader.sawDone {
 		cleanUp()
 		return failure
 	}

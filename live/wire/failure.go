@@ -129,16 +129,16 @@ func (c *flexibleCode) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// errorFallback decodes a JSON string, and keeps any other value as raw JSON.
-type errorFallback string
+// stringOrRawJSON decodes a JSON string, and keeps any other value as raw JSON.
+type stringOrRawJSON string
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (f *errorFallback) UnmarshalJSON(b []byte) error {
+func (s *stringOrRawJSON) UnmarshalJSON(b []byte) error {
 	var text string
 	if json.Unmarshal(b, &text) != nil {
 		text = string(b)
 	}
-	*f = errorFallback(text)
+	*s = stringOrRawJSON(text)
 	return nil
 }
 

@@ -23,8 +23,8 @@ type message struct {
 	Message  string
 	Code     flexibleCode
 	Type     string
-	Detail   errorFallback // error text of some gateways
-	Own      dialect.Reply // server-specific fields outside OpenAI's API (native_fields.go)
+	Detail   stringOrRawJSON // error text of some gateways
+	Own      dialect.Reply   // server-specific fields outside OpenAI's API (native_fields.go)
 
 	completion llamaCompletion
 }

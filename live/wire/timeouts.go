@@ -17,17 +17,17 @@ var (
 )
 
 // withTimeouts applies the total and stall timeouts to ctx. The caller must call stop.
-func (c *Client) withTimeouts(ctx context.Context) (limited context.Context, w *watchdog, stop func()) {
+func (c *Client) withTimeouts(ctx context.Context) (limited context.Context, stallWatch *watchdog, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	total := newWatchdog(c.options.Timeout, func() {
 		cancel(fmt.Errorf("%w %v", errTimedOut, c.options.Timeout))
 	})
-	w = newWatchdog(c.options.Stall, func() {
+	stallWatch = newWatchdog(c.options.Stall, func() {
 		cancel(fmt.Errorf("%w %v", errStalled, c.options.Stall))
 	})
-	return ctx, w, func() {
+	return ctx, stallWatch, func() {
 		total.stop()
-		w.stop()
+		stallWatch.stop()
 		cancel(nil)
 	}
 }
@@ -72,10 +72,10 @@ type watchedBody struct {
 	watch *watchdog
 }
 
-func (w watchedBody) Read(into []byte) (int, error) {
-	n, err := w.ReadCloser.Read(into)
+func (b watchedBody) Read(into []byte) (int, error) {
+	n, err := b.ReadCloser.Read(into)
 	if n > 0 {
-		w.watch.touch()
+		b.watch.touch()
 	}
 	return n, err
 }

@@ -80,10 +80,10 @@ func (c *classQueue) canAffordNext() bool {
 // requestHeap is a heap of waiting requests.
 type requestHeap []*request
 
-func (l requestHeap) Len() int { return len(l) }
+func (h requestHeap) Len() int { return len(h) }
 
-func (l requestHeap) Less(i, j int) bool {
-	a, b := l[i], l[j]
+func (h requestHeap) Less(i, j int) bool {
+	a, b := h[i], h[j]
 	return cmp.Or(
 		cmp.Compare(b.strictPriority, a.strictPriority),
 		cmp.Compare(b.score, a.score),
@@ -91,15 +91,15 @@ func (l requestHeap) Less(i, j int) bool {
 	) < 0
 }
 
-func (l requestHeap) Swap(i, j int) {
-	l[i], l[j] = l[j], l[i]
-	l[i].heapIndex, l[j].heapIndex = i, j
+func (h requestHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
-func (l *requestHeap) Push(q any) { *l = append(*l, q.(*request)) }
+func (h *requestHeap) Push(req any) { *h = append(*h, req.(*request)) }
 
-func (l *requestHeap) Pop() any {
-	req := (*l)[len(*l)-1]
-	*l = (*l)[:len(*l)-1]
+func (h *requestHeap) Pop() any {
+	req := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
 	return req
 }

@@ -78,17 +78,17 @@ type request struct {
 }
 
 // overlapOn returns the request's cached blocks on a target, or 0 if the target started after the request arrived.
-func (q *request) overlapOn(load *rankLoad) int32 {
-	if int(load.target) < len(q.overlap) {
-		return q.overlap[load.target]
+func (req *request) overlapOn(load *rankLoad) int32 {
+	if int(load.target) < len(req.overlap) {
+		return req.overlap[load.target]
 	}
 	return 0
 }
 
 // hostOverlapOn returns the blocks that follow the overlap in a target's host memory.
-func (q *request) hostOverlapOn(load *rankLoad) int32 {
-	if int(load.target) < len(q.overlapWithHost) {
-		return q.overlapWithHost[load.target] - q.overlap[load.target]
+func (req *request) hostOverlapOn(load *rankLoad) int32 {
+	if int(load.target) < len(req.overlapWithHost) {
+		return req.overlapWithHost[load.target] - req.overlap[load.target]
 	}
 	return 0
 }

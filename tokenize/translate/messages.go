@@ -54,17 +54,17 @@ const Billing = "x-anthropic-billing-header"
 
 // Chat converts the request. systemFirst moves later system messages to the front, as some
 // templates require.
-func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
+func (r *Messages) Chat(systemFirst bool) (*Chat, error) {
 	system := ""
-	if text := q.System.text; text != nil {
+	if text := r.System.text; text != nil {
 		system = *text
 	} else {
-		system = systemText(&q.System)
+		system = systemText(&r.System)
 	}
 
 	var messages []chatMessage
-	for i := range q.Turns {
-		m := &q.Turns[i]
+	for i := range r.Turns {
+		m := &r.Turns[i]
 		if m.Role != "system" {
 			converted, err := m.toChatMessages()
 			if err != nil {
@@ -89,16 +89,16 @@ func (q *Messages) Chat(systemFirst bool) (*Chat, error) {
 		return nil, fieldError("messages", " must hold at least one message")
 	}
 
-	tools, err := q.chatTools()
+	tools, err := r.chatTools()
 	if err != nil {
 		return nil, err
 	}
 
-	effort := q.Output.Effort
-	if q.Thinking.Type == "disabled" {
+	effort := r.Output.Effort
+	if r.Thinking.Type == "disabled" {
 		effort = "none"
 	}
-	return newChat(messages, tools, q.Arguments, effort), nil
+	return newChat(messages, tools, r.Arguments, effort), nil
 }
 
 // systemText concatenates the text of a system prompt, without the billing header.
@@ -197,8 +197,8 @@ func argumentsJSON(raw json.RawMessage) string {
 }
 
 // chatTools converts the tools. It returns nil if there are none.
-func (q *Messages) chatTools() (list []chatTool, err error) {
-	for _, t := range q.Tools {
+func (r *Messages) chatTools() (list []chatTool, err error) {
+	for _, t := range r.Tools {
 		var schema map[string]json.RawMessage
 		if json.Unmarshal(t.Schema, &schema) != nil || schema == nil {
 			return nil, fieldError("tools", ": the input_schema of %s must be an object", t.Name)

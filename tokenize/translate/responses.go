@@ -33,12 +33,12 @@ type item struct {
 }
 
 // Chat converts the request. It merges consecutive assistant items into one message where possible.
-func (q *Responses) Chat() (*Chat, error) {
+func (r *Responses) Chat() (*Chat, error) {
 	var messages []chatMessage
-	if q.Instructions != "" {
-		messages = append(messages, chatMessage{Role: "system", Content: q.Instructions})
+	if r.Instructions != "" {
+		messages = append(messages, chatMessage{Role: "system", Content: r.Instructions})
 	}
-	input := cmp.Or(q.Input, &union[item]{})
+	input := cmp.Or(r.Input, &union[item]{})
 	if input.text != nil {
 		messages = append(messages, chatMessage{Role: "user", Content: *input.text})
 	}
@@ -62,11 +62,11 @@ func (q *Responses) Chat() (*Chat, error) {
 		return nil, fieldError("input", " must hold at least one message")
 	}
 
-	tools, err := appendTools(nil, "", q.Tools)
+	tools, err := appendTools(nil, "", r.Tools)
 	if err != nil {
 		return nil, err
 	}
-	return newChat(messages, tools, q.Arguments, q.Reasoning.Effort), nil
+	return newChat(messages, tools, r.Arguments, r.Reasoning.Effort), nil
 }
 
 // merge merges the assistant message next into the receiver and reports whether that was possible.

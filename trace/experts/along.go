@@ -10,12 +10,12 @@ import (
 
 // Along wraps dst so that writing a task also copies its expert ids from from to a new file at path.
 // Closing the result closes from.
-func Along(dst trace.Sink, path string, from *File) (trace.Sink, error) {
+func Along(dst trace.Sink, path string, source *File) (trace.Sink, error) {
 	writer, err := Create(filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path)))
 	if err != nil {
-		return nil, errors.Join(err, from.Close())
+		return nil, errors.Join(err, source.Close())
 	}
-	return &copyingSink{dst, path, from, writer}, nil
+	return &copyingSink{dst, path, source, writer}, nil
 }
 
 type copyingSink struct {

@@ -18,14 +18,14 @@ type Chunk struct {
 // Join builds a call's table from its response chunks. Chunks normally cover consecutive positions,
 // starting at first. If the row count does not match the call, because chunks are missing or overlap,
 // each chunk is placed by its Outputs instead. prompt is the prompt length, or negative if unknown.
-func Join(chunks []Chunk, first, prompt int) (*Table, error) {
+func Join(chunks []Chunk, firstPosition, promptLen int) (*Table, error) {
 	if len(chunks) == 0 {
 		return nil, errors.New("the response has no expert ids")
 	}
 
 	parts := make([]*Table, len(chunks))
 	ends := make([]int, len(chunks))
-	rows := first
+	rows := firstPosition
 	for i, c := range chunks {
 		file, err := base64.StdEncoding.DecodeString(c.NPY)
 		if err != nil {
@@ -41,12 +41,12 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 
 	// The rows match if they cover the prompt and the output, with or without its last token.
 	if numOutputs := chunks[len(chunks)-1].Outputs; len(chunks) > 1 &&
-		prompt > 0 &&
+		promptLen > 0 &&
 		numOutputs > 0 &&
-		rows != prompt+numOutputs-1 &&
-		rows != prompt+numOutputs {
+		rows != promptLen+numOutputs-1 &&
+		rows != promptLen+numOutputs {
 		for i, c := range chunks {
-			ends[i] = max(parts[i].Rows, prompt+c.Outputs-1)
+			ends[i] = max(parts[i].Rows, promptLen+c.Outputs-1)
 		}
 		rows = slices.Max(ends)
 	}

@@ -133,35 +133,35 @@ func readHeader(path string, r io.ReaderAt, size int64) (map[string]storedTable,
 }
 
 // parseTensor parses a tensor's header entry and checks that its data lies within the file.
-func parseTensor(text []byte, dataBytes int64) (t tensorEntry, err error) {
-	if err := jsonfield.UnmarshalText(text, &t); err != nil {
-		return t, err
+func parseTensor(text []byte, dataBytes int64) (entry tensorEntry, err error) {
+	if err := jsonfield.UnmarshalText(text, &entry); err != nil {
+		return entry, err
 	}
-	width, ok := bytesByDType[t.DType]
+	width, ok := bytesByDType[entry.DType]
 	if !ok {
-		return t, usererr.Invalid("dtype", t.DType, "U8, U16 or U32")
+		return entry, usererr.Invalid("dtype", entry.DType, "U8, U16 or U32")
 	}
-	if len(t.Shape) != 3 {
-		return t, usererr.Invalid("shape", t.Shape, "[positions, layers, experts]")
+	if len(entry.Shape) != 3 {
+		return entry, usererr.Invalid("shape", entry.Shape, "[positions, layers, experts]")
 	}
 
 	// Compare by division, because the product of the dimensions could overflow.
 	size := width
-	for _, dim := range t.Shape {
+	for _, dim := range entry.Shape {
 		if dim < 0 || (dim > 0 && size > dataBytes/int64(dim)) {
-			return t, usererr.New("the shape %v does not fit the %d bytes of the file", t.Shape, dataBytes)
+			return entry, usererr.New("the shape %v does not fit the %d bytes of the file", entry.Shape, dataBytes)
 		}
 		size *= int64(dim)
 	}
 
-	if from, to := t.Offsets[0], t.Offsets[1]; from < 0 || to > dataBytes || to-from != size {
-		return t, usererr.Invalid(
+	if from, to := entry.Offsets[0], entry.Offsets[1]; from < 0 || to > dataBytes || to-from != size {
+		return entry, usererr.Invalid(
 			"data_offsets",
-			t.Offsets,
+			entry.Offsets,
 			fmt.Sprintf("a range of %d bytes within the file's %d", size, dataBytes),
 		)
 	}
-	return t, nil
+	return entry, nil
 }
 
 var bytesByDType = map[string]int64{"U8": 1, "U16": 2, "U32": 4}
@@ -223,18 +223,18 @@ func (f *File) Own(n *trace.Node) (*Table, error) {
 // Whole returns the experts of every position that a call computes. It fills gaps in the call's own
 // rows from the calls that its prompt extends, within the kept prefix. It returns nil if none of these
 // calls has experts.
-func (f *File) Whole(t *trace.Task, node int) (*Table, error) {
+func (f *File) Whole(task *trace.Task, node int) (*Table, error) {
 	var joined *Table
-	upTo := Positions(&t.Nodes[node])
-	for i := int32(node); i >= 0; i = t.Nodes[i].Extends {
-		n := &t.Nodes[i]
+	upTo := Positions(&task.Nodes[node])
+	for i := int32(node); i >= 0; i = task.Nodes[i].Extends {
+		n := &task.Nodes[i]
 		if n.Details != nil && n.Details.Experts != nil {
 			nodeRows, err := f.Own(n)
 			if err != nil {
 				return nil, err
 			}
 			if joined == nil {
-				joined = NewTable(Positions(&t.Nodes[node]), nodeRows.Layers, nodeRows.TopK)
+				joined = NewTable(Positions(&task.Nodes[node]), nodeRows.Layers, nodeRows.TopK)
 			}
 			if err := joined.Fill(nodeRows, int(n.Details.Experts.From), upTo); err != nil {
 				return nil, fmt.Errorf("node %s: %w", n.ID, err)

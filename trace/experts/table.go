@@ -80,16 +80,16 @@ func (t *Table) isRowKnown(row int) bool {
 	return !slices.Contains(t.Row(row), Hole)
 }
 
-// Fill copies ids from u into the holes of t below row upTo. Row 0 of u maps to row at, which may be
+// Fill copies ids from src into the holes of t below row upTo. Row 0 of src maps to row at, which may be
 // negative.
-func (t *Table) Fill(u *Table, at, upTo int) error {
-	if err := t.checkSameShape(u); err != nil {
+func (t *Table) Fill(src *Table, offset, upTo int) error {
+	if err := t.checkSameShape(src); err != nil {
 		return err
 	}
 	n := t.rowLen()
-	for i := max(0, at) * n; i < min(at+u.Rows, upTo, t.Rows)*n; i++ {
+	for i := max(0, offset) * n; i < min(offset+src.Rows, upTo, t.Rows)*n; i++ {
 		if t.IDs[i] == Hole {
-			t.IDs[i] = u.IDs[i-at*n]
+			t.IDs[i] = src.IDs[i-offset*n]
 		}
 	}
 	return nil

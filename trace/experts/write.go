@@ -70,41 +70,41 @@ type Writer struct {
 
 // Create starts a file. A path that ends in .zst is compressed.
 func Create(path string) (*Writer, error) {
-	data, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	tempFile, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return nil, err
 	}
 	return &Writer{
 		path:     path,
-		tempFile: data,
-		buf:      bufio.NewWriterSize(data, 1<<16),
+		tempFile: tempFile,
+		buf:      bufio.NewWriterSize(tempFile, 1<<16),
 		tensors:  map[string]tensorEntry{},
 	}, nil
 }
 
 // Add stores a call's rows under key, in 1 or 2 bytes per id depending on the largest id. Holes are
 // stored as 0; the trace records their positions.
-func (w *Writer) Add(key string, t *Table) error {
+func (w *Writer) Add(key string, table *Table) error {
 	if _, ok := w.tensors[key]; ok || key == metadataKey {
 		return fmt.Errorf("the key %q is taken in the file of experts", key)
 	}
 
 	if w.shape == nil {
-		w.shape = &Table{Layers: t.Layers, TopK: t.TopK}
+		w.shape = &Table{Layers: table.Layers, TopK: table.TopK}
 	}
-	if err := w.shape.checkSameShape(t); err != nil {
+	if err := w.shape.checkSameShape(table); err != nil {
 		return fmt.Errorf("key %q: %w", key, err)
 	}
 
 	dtype, width := "U8", 1
-	for _, id := range t.IDs {
+	for _, id := range table.IDs {
 		if id > 255 && id != Hole {
 			dtype, width = "U16", 2
 			break
 		}
 	}
 
-	for _, id := range t.IDs {
+	for _, id := range table.IDs {
 		if id == Hole {
 			id = 0
 		}
@@ -114,10 +114,10 @@ func (w *Writer) Add(key string, t *Table) error {
 		}
 	}
 
-	end := w.size + int64(len(t.IDs)*width)
+	end := w.size + int64(len(table.IDs)*width)
 	w.tensors[key] = tensorEntry{
 		dtype,
-		[]int{t.Rows, t.Layers, t.TopK},
+		[]int{table.Rows, table.Layers, table.TopK},
 		[2]int64{w.size, end},
 	}
 	w.size = end

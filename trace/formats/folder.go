@@ -90,20 +90,20 @@ func hiddenFoldersClause(skipped []string) string {
 // noteFolders notes the folders that were skipped, and the models in the names of folders. A request
 // log reads those as a column.
 func noteFolders(t trace.Trace, skipped []string) {
-	r := t.Report()
+	report := t.Report()
 	if skipped != nil {
 		note := fmt.Sprintf("%s skipped, such as %s",
 			human.Plural(len(skipped), "hidden or temporary folder"), human.Printable(filepath.Base(skipped[0])))
-		r.AddNote(trace.Note{Text: note, Minor: true})
+		report.AddNote(trace.Note{Text: note, Minor: true})
 	}
 
 	// Only a request log has a summary.
-	if r.Summary != "" {
+	if report.Summary != "" {
 		return
 	}
 
 	models := map[string]bool{}
-	for _, f := range r.Files {
+	for _, f := range report.Files {
 		for _, p := range readerkit.PartitionsOf(f.Path) {
 			if readerkit.GuessFieldKind(p.Name) == readerkit.LikeModel {
 				models[p.Name+"="+p.Value] = true
@@ -111,8 +111,8 @@ func noteFolders(t trace.Trace, skipped []string) {
 		}
 	}
 
-	if len(r.Files) > 1 && len(models) > 1 {
-		r.Notes = append(r.Notes, readerkit.SeveralModels+
+	if len(report.Files) > 1 && len(models) > 1 {
+		report.Notes = append(report.Notes, readerkit.SeveralModels+
 			readerkit.JoinTruncated(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
 	}
 }

@@ -121,15 +121,15 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 }
 
 // detectAndOpen reads the inputs. paths are those that the user gave.
-func detectAndOpen(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error) {
-	f, err := chooseFormat(inputs, o.Format)
-	if o.columnsImplyLog(f, err) {
-		f, err = formatByName(sheet.Name)
+func detectAndOpen(inputs []*trace.Input, userPaths []string, o Options) (trace.Trace, error) {
+	format, err := chooseFormat(inputs, o.Format)
+	if o.columnsImplyLog(format, err) {
+		format, err = formatByName(sheet.Name)
 	}
 
 	// The side files in an agent's folder make detection fail, and the agent's reader cannot read them.
 	if err != nil || o.Format == agentlog.Claude || o.Format == agentlog.Codex {
-		if t, err := openAgentFolders(inputs, paths, o); t != nil || err != nil {
+		if t, err := openAgentFolders(inputs, userPaths, o); t != nil || err != nil {
 			return t, err
 		}
 	}
@@ -139,11 +139,11 @@ func detectAndOpen(inputs []*trace.Input, paths []string, o Options) (trace.Trac
 
 	// Leave out copied files, except for agent logs, whose readers already count a repeated call once.
 	var copiesNote trace.Note
-	if f.Name != agentlog.Claude && f.Name != agentlog.Codex {
-		inputs, copiesNote = withoutCopies(inputs, paths)
+	if format.Name != agentlog.Claude && format.Name != agentlog.Codex {
+		inputs, copiesNote = withoutCopies(inputs, userPaths)
 	}
 
-	t, err := openAs(f, inputs, o)
+	t, err := openAs(format, inputs, o)
 	if err == nil && copiesNote.Text != "" {
 		t.Report().AddNote(copiesNote)
 	}
@@ -151,13 +151,13 @@ func detectAndOpen(inputs []*trace.Input, paths []string, o Options) (trace.Trac
 }
 
 // openAs reads the inputs in a format, or in the variant of it that the options ask for.
-func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err error) {
-	statesAddedPrompts := f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded
-	if statesAddedPrompts || (f.Name == aiperf.Name && hasLengths(inputs[0])) {
-		f, _ = formatByName(delta.Name)
+func openAs(format *Format, inputs []*trace.Input, o Options) (t trace.Trace, err error) {
+	statesAddedPrompts := format.Name == mooncake.Name && o.Prompts == trace.PromptsAdded
+	if statesAddedPrompts || (format.Name == aiperf.Name && hasLengths(inputs[0])) {
+		format, _ = formatByName(delta.Name)
 	}
-	if f.Name == mooncake.Name && o.readsAsLog(inputs) {
-		f, _ = formatByName(sheet.JSONName)
+	if format.Name == mooncake.Name && o.readsAsLog(inputs) {
+		format, _ = formatByName(sheet.JSONName)
 		o.timesInMs = true
 	}
 
@@ -168,28 +168,28 @@ func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err err
 			t.Report().AddNote(note)
 		}
 	}()
-	if f.Name == mooncake.Name {
+	if format.Name == mooncake.Name {
 		t, note = o.tryLogWithGaps(inputs)
 		if t != nil {
 			return t, nil
 		}
 	}
 
-	// Validate the options, except the block size and the id rules, which f.Open checks.
+	// Validate the options, except the block size and the id rules, which format.Open checks.
 	toValidate := o
-	if f.Name == mooncake.Name { // [sheet.WithTimes] reads these columns
+	if format.Name == mooncake.Name { // [sheet.WithTimes] reads these columns
 		toValidate.Columns.TTFT = ""
 		toValidate.Columns.Latency = ""
 		toValidate.Columns.Instance = ""
 	}
-	if err := (f.acceptedOptions | optBlockSize | optIDRules).validate(f.Name, toValidate); err != nil {
+	if err := (format.acceptedOptions | optBlockSize | optIDRules).validate(format.Name, toValidate); err != nil {
 		return nil, err
 	}
 
-	if f.Name == delta.Name && o.guessesPrompts() && !slices.ContainsFunc(inputs, declaresMode) {
+	if format.Name == delta.Name && o.guessesPrompts() && !slices.ContainsFunc(inputs, declaresMode) {
 		return openGuessedDeltas(inputs, o)
 	}
-	return f.Open(inputs, o)
+	return format.Open(inputs, o)
 }
 
 // Create starts writing a trace in a format. "-" is standard output; another path

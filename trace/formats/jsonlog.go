@@ -53,11 +53,11 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 		o.ClassColumn != ""
 	for _, in := range inputs {
 		head, _ := in.Head() // format detection has reported any error
-		isLog, saysMore := sheet.SniffLog(head)
+		isLog, hasLogFields := sheet.SniffLog(head)
 		if !isLog && len(head) > 0 {
 			return false
 		}
-		needed = needed || (saysMore && o.Rows != RowsPlain)
+		needed = needed || (hasLogFields && o.Rows != RowsPlain)
 	}
 	return needed
 }

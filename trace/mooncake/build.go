@@ -31,13 +31,13 @@ type readStats struct {
 var standaloneTaskID = regexp.MustCompile(`^(file[0-9]+:)?request_[0-9]+$`)
 
 // Build converts a standalone row or a session to a task.
-func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
-	t.Nodes = slab.Nodes(len(rows))
+func (r *reader) Build(rows []row, task *trace.Task, slab *trace.Slab) error {
+	task.Nodes = slab.Nodes(len(rows))
 	if rows[0].sessionID == "" {
 		request := &rows[0]
-		t.ID = slab.Text(request.place.AppendTaskID(r.nameBuf[:0]))
-		t.ReleaseMs = request.timeMs
-		r.fillNode(request, &t.Nodes[0], t.ID, 0, slab)
+		task.ID = slab.Text(request.place.AppendTaskID(r.nameBuf[:0]))
+		task.ReleaseMs = request.timeMs
+		r.fillNode(request, &task.Nodes[0], task.ID, 0, slab)
 		r.stats.numStandalone++
 		return nil
 	}
@@ -47,16 +47,16 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 	if first.delayMs > 0 {
 		return readerkit.DelayOnFirstTurn(first.place, first.delayMs)
 	}
-	t.ID, t.ReleaseMs = first.sessionID, first.timeMs
-	if standaloneTaskID.MatchString(t.ID) {
-		r.stats.reservedNameRow = &row{place: first.place, sessionID: t.ID}
+	task.ID, task.ReleaseMs = first.sessionID, first.timeMs
+	if standaloneTaskID.MatchString(task.ID) {
+		r.stats.reservedNameRow = &row{place: first.place, sessionID: task.ID}
 	}
 
 	edges := slab.Edges(len(rows) - 1)
 	lastMs := math.NaN() // last known start
 	for turn, i := range r.turnOrder {
-		request, n := &rows[i], &t.Nodes[turn]
-		r.fillNode(request, n, t.ID, turn, slab)
+		request, n := &rows[i], &task.Nodes[turn]
+		r.fillNode(request, n, task.ID, turn, slab)
 		if turn > 0 {
 			pause, inferred, err := r.pauseBefore(request, lastMs)
 			if err != nil {
@@ -112,32 +112,32 @@ func (r *reader) pauseBefore(request *row, lastMs float64) (ms float64, inferred
 }
 
 // fillNode fills in the node of a row.
-func (r *reader) fillNode(request *row, n *trace.Node, task string, turn int, slab *trace.Slab) {
-	n.ID = r.nodeID(request, turn, slab)
-	n.Session = request.sessionID
-	n.Turn = int32(turn)
-	n.Line = request.place.Line
-	n.InputTokens = request.inputTokens
-	n.OutputTokens = request.outputTokens
-	n.Priority = request.priority
-	n.NoPriority = !request.hasPriority
-	n.Input = r.buildPrompt(request, n.ID, task, slab)
+func (r *reader) fillNode(request *row, node *trace.Node, taskID string, turn int, slab *trace.Slab) {
+	node.ID = r.nodeID(request, turn, slab)
+	node.Session = request.sessionID
+	node.Turn = int32(turn)
+	node.Line = request.place.Line
+	node.InputTokens = request.inputTokens
+	node.OutputTokens = request.outputTokens
+	node.Priority = request.priority
+	node.NoPriority = !request.hasPriority
+	node.Input = r.buildPrompt(request, node.ID, taskID, slab)
 	r.stats.noteClock(request)
 
 	if request.outputIDs != nil {
-		n.Output = slab.Seq(token.IDs(request.outputIDs))
+		node.Output = slab.Seq(token.IDs(request.outputIDs))
 	}
 	if request.strictPriority != 0 ||
 		request.class != "" ||
 		request.dpRank != nil ||
 		request.images > 0 ||
 		request.imageTokens > 0 {
-		n.Details = slab.Details()
-		n.Details.Images = request.images
-		n.Details.ImageTokens = request.imageTokens
-		n.Details.StrictPriority = request.strictPriority
-		n.Details.Class = request.class
-		n.Details.DPRank = request.dpRank
+		node.Details = slab.Details()
+		node.Details.Images = request.images
+		node.Details.ImageTokens = request.imageTokens
+		node.Details.StrictPriority = request.strictPriority
+		node.Details.Class = request.class
+		node.Details.DPRank = request.dpRank
 	}
 }
 
@@ -156,7 +156,7 @@ func (r *reader) nodeID(request *row, turn int, slab *trace.Slab) string {
 }
 
 // buildPrompt returns a row's prompt content, or nil if it has no ids.
-func (r *reader) buildPrompt(request *row, id, task string, slab *trace.Slab) *token.Seq {
+func (r *reader) buildPrompt(request *row, nodeID, taskID string, slab *trace.Slab) *token.Seq {
 	if request.blockIDs == nil {
 		r.stats.withoutIDs++
 		return nil
@@ -169,20 +169,20 @@ func (r *reader) buildPrompt(request *row, id, task string, slab *trace.Slab) *t
 		covered = len(request.blockIDs) * size
 	}
 
-	prompt := slab.Seq(token.Blocks(request.blockIDs, size, covered, r.scope(request, task)))
+	prompt := slab.Seq(token.Blocks(request.blockIDs, size, covered, r.scope(request, taskID)))
 	if covered < length {
-		return prompt.Extend(covered, trace.PrivatePrompt(id, length-covered))
+		return prompt.Extend(covered, trace.PrivatePrompt(nodeID, length-covered))
 	}
 	return prompt
 }
 
 // scope returns the namespace of a row's block ids.
-func (r *reader) scope(request *row, task string) uint64 {
+func (r *reader) scope(request *row, taskID string) uint64 {
 	switch r.format.idScope {
 	case trace.IDsFile:
 		return request.place.File.Scope()
 	case trace.IDsSession:
-		return trace.SessionScope(request.place.File, task)
+		return trace.SessionScope(request.place.File, taskID)
 	}
 	return 0
 }
@@ -223,7 +223,7 @@ func (s *readStats) noteClock(request *row) {
 }
 
 // Describe fills in the header and the report's notes.
-func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
+func (r *reader) Describe(header *trace.Header, report *trace.Report) error {
 	format, stats := r.format, &r.stats
 	note := func(format string, args ...any) {
 		report.Notes = append(report.Notes, fmt.Sprintf(format, args...))
@@ -231,10 +231,10 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 
 	switch {
 	case stats.withIDs > 0:
-		h.Depth = trace.Blocks
-		h.BlockSize = format.blockSize
-		h.IDs = format.idScope
-		h.IDsCover = format.idsCover
+		header.Depth = trace.Blocks
+		header.BlockSize = format.blockSize
+		header.IDs = format.idScope
+		header.IDsCover = format.idsCover
 		if stats.withoutIDs > 0 {
 			report.NoteOnRows(stats.withoutIDs, fmt.Sprintf("%d of %d requests have no hash_ids: they share nothing",
 				stats.withoutIDs, stats.withIDs+stats.withoutIDs))
@@ -253,13 +253,13 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 			Worded(message)
 	}
 
-	h.Reading = trace.Reading{
+	header.Reading = trace.Reading{
 		Unit:    cmp.Or(format.userOptions.TimeUnit, "ms"),
 		Origin:  "0",
 		Prompts: trace.PromptsWhole,
 	}
 	if relative, unix := &stats.firstRowByClock[0], &stats.firstRowByClock[1]; unix.place.File != nil {
-		h.Reading.Origin = "1970"
+		header.Reading.Origin = "1970"
 		if relative.place.File != nil {
 			unixTimes := fmt.Sprintf("Unix time in milliseconds as at %v", unix.place)
 			return readerkit.MixedClocks(relative.place, "timestamp", formatNumber(relative.timeMs), unixTimes)
@@ -280,11 +280,11 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		report.AddNote(trace.Note{Text: text, Advice: promptsAddedAdvice})
 	}
 
-	pick := readerkit.PickModel // which reads the rows as a request log
+	modelAdvice := readerkit.PickModel // which reads the rows as a request log
 	if stats.withIDs > 0 || stats.numPauses > 0 {
-		pick = readerkit.SplitByModel
+		modelAdvice = readerkit.SplitByModel
 	}
-	for _, warning := range r.unreadFields.Notes(Name, pick) {
+	for _, warning := range r.unreadFields.Notes(Name, modelAdvice) {
 		report.AddNote(warning)
 	}
 	readerkit.NoteNotRead(report, r.unreadFields.Names())
@@ -302,26 +302,26 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 
 // warnAboutTimeUnit adds a note if the timestamps may be seconds. Other tools write these field names
 // with seconds, such as guidellm in its replay traces, and then mostly without block ids.
-func warnAboutTimeUnit(r *trace.Report, withIDs bool) {
+func warnAboutTimeUnit(report *trace.Report, withIDs bool) {
 	// The rate that counts as suspicious is lower without block ids, and lower still with a fractional last timestamp.
 	perSecond := float64(readerkit.MaxPlausibleRate)
 	if !withIDs {
 		perSecond = 100
 	}
-	if !withIDs && r.LastMs != math.Trunc(r.LastMs) {
+	if !withIDs && report.LastMs != math.Trunc(report.LastMs) {
 		perSecond = 10
 	}
 
-	spanMs := r.LastMs - r.FirstMs
+	spanMs := report.LastMs - report.FirstMs
 	switch {
-	case trace.IsUnixMs(1000 * r.FirstMs):
+	case trace.IsUnixMs(1000 * report.FirstMs):
 		text := fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms %s",
 			spanMs, secondsAdvice)
-		r.AddNote(trace.Note{Text: text, Advice: secondsAdvice, OnArrivals: true})
-	case readerkit.ArrivesTooFast(r, perSecond):
+		report.AddNote(trace.Note{Text: text, Advice: secondsAdvice, OnArrivals: true})
+	case readerkit.ArrivesTooFast(report, perSecond):
 		text := fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms %s",
-			r.Tasks-r.Untimed, spanMs, timeUnitAdvice)
-		r.AddNote(trace.Note{Text: text, Advice: timeUnitAdvice, OnArrivals: true})
+			report.Tasks-report.Untimed, spanMs, timeUnitAdvice)
+		report.AddNote(trace.Note{Text: text, Advice: timeUnitAdvice, OnArrivals: true})
 	}
 }
 

@@ -27,9 +27,9 @@ func (d *deltaEvidence) conclusive() bool {
 	return !d.hasCounterexample && d.numShortTurns >= minShortTurns
 }
 
-// convertedByReprise recognizes a later turn in the layout of [Writer], which writes only whole
+// hasWriterLayout recognizes a later turn in the layout of [Writer], which writes only whole
 // prompts. Its first release did not declare that.
-func convertedByReprise(line []byte) bool {
+func hasWriterLayout(line []byte) bool {
 	return (bytes.HasPrefix(line, []byte(`{"input_length":`)) ||
 		bytes.HasPrefix(line, []byte(`{"timestamp":`))) &&
 		bytes.Contains(line, []byte(`],"session_id":"`))

@@ -37,52 +37,52 @@ type Options struct {
 var msPerUnit = map[string]float64{"": 1, "s": 1e3, "ms": 1, "us": 1e-3, "ns": 1e-6}
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	f := &rowFormat{
-		userOptions: o,
-		blockSize:   o.BlockSize,
-		idScope:     o.IDs,
-		idsCover:    o.IDsCover,
+func Open(inputs []*trace.Input, options Options) (trace.Trace, error) {
+	format := &rowFormat{
+		userOptions: options,
+		blockSize:   options.BlockSize,
+		idScope:     options.IDs,
+		idsCover:    options.IDsCover,
 		sheets:      mooncaketable.Files{},
 	}
-	f.unitMs = msPerUnit[o.TimeUnit]
-	if f.unitMs == 0 {
-		return nil, usererr.Invalid("time_unit", o.TimeUnit, "s, ms, us or ns")
+	format.unitMs = msPerUnit[options.TimeUnit]
+	if format.unitMs == 0 {
+		return nil, usererr.Invalid("time_unit", options.TimeUnit, "s, ms, us or ns")
 	}
 
 	var declared mooncaketable.DeclaredBlockSize
 	for _, in := range inputs {
-		if err := f.peekFirstRow(in, &declared); err != nil {
+		if err := format.peekFirstRow(in, &declared); err != nil {
 			return nil, err
 		}
 	}
 
 	// An option takes precedence over what the files declare, and the defaults come last.
-	f.blockSize = cmp.Or(f.blockSize, declared.BlockSize)
-	if f.blockSize == 0 {
-		f.blockSize = DefaultBlockSize
+	format.blockSize = cmp.Or(format.blockSize, declared.BlockSize)
+	if format.blockSize == 0 {
+		format.blockSize = DefaultBlockSize
 	}
-	if f.blockSize < 0 {
-		return nil, usererr.Invalid("block_size", o.BlockSize, "a number of tokens above 0")
-	}
-
-	if isAuto(o.IDs) {
-		f.idScope = trace.IDsGlobal
-	}
-	if isAuto(f.idsCover) {
-		f.idsCover = trace.CoverStarted
+	if format.blockSize < 0 {
+		return nil, usererr.Invalid("block_size", options.BlockSize, "a number of tokens above 0")
 	}
 
-	if err := validateOneOf("ids", f.idScope, trace.IDsGlobal, trace.IDsFile, trace.IDsSession); err != nil {
+	if isAuto(options.IDs) {
+		format.idScope = trace.IDsGlobal
+	}
+	if isAuto(format.idsCover) {
+		format.idsCover = trace.CoverStarted
+	}
+
+	if err := validateOneOf("ids", format.idScope, trace.IDsGlobal, trace.IDsFile, trace.IDsSession); err != nil {
 		return nil, err
 	}
-	if err := validateOneOf("ids_cover", f.idsCover, trace.CoverStarted, trace.CoverFull); err != nil {
+	if err := validateOneOf("ids_cover", format.idsCover, trace.CoverStarted, trace.CoverFull); err != nil {
 		return nil, err
 	}
 
-	t, err := trace.OpenRows(inputs, f)
-	if err != nil && f.validationReader != nil && f.validationReader.sizeSearch.misfitRows > 0 {
-		err = f.validationReader.sizeSearch.withRemedy(err)
+	t, err := trace.OpenRows(inputs, format)
+	if err != nil && format.validationReader != nil && format.validationReader.sizeSearch.misfitRows > 0 {
+		err = format.validationReader.sizeSearch.withRemedy(err)
 	}
 	return t, err
 }

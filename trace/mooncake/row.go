@@ -111,73 +111,73 @@ func (r *reader) Parse(line []byte, at trace.Place, request *row, slab *trace.Sl
 	request.timeMs = trace.Untimed()
 	request.delayMs = math.NaN()
 
-	s := &r.scanner
-	s.Reset(line)
+	scanner := &r.scanner
+	scanner.Reset(line)
 	seen := fieldSet(0)
-	for s.Open(); ; {
-		key, ok := s.Key()
+	for scanner.Open(); ; {
+		key, ok := scanner.Key()
 		if !ok {
 			break
 		}
 
 		// A null counts as an absent field, except for the two lengths.
-		f := fieldForKey(key)
-		if f&(inputField|outputField) == 0 && s.Null() {
+		field := fieldForKey(key)
+		if field&(inputField|outputField) == 0 && scanner.Null() {
 			continue
 		}
-		if f == 0 {
-			r.skipUnknown(string(key), request)
+		if field == 0 {
+			r.parseExtraField(string(key), request)
 			continue
 		}
 
-		if seen&f != 0 {
-			s.Duplicate()
+		if seen&field != 0 {
+			scanner.Duplicate()
 		}
-		seen |= f
-		r.parseValue(f, request, slab)
+		seen |= field
+		r.parseValue(field, request, slab)
 	}
 
-	s.Close()
-	request.hasWriterLayout = !math.IsNaN(request.delayMs) && convertedByReprise(line)
+	scanner.Close()
+	request.hasWriterLayout = !math.IsNaN(request.delayMs) && hasWriterLayout(line)
 	r.validate(seen, request)
-	if f := s.Fault(); f != nil {
-		return at.Fault(f.Field, f.Value, f.Want).Worded(f.Wording())
+	if fault := scanner.Fault(); fault != nil {
+		return at.Fault(fault.Field, fault.Value, fault.Want).Worded(fault.Wording())
 	}
 	return nil
 }
 
-// parseValue reads the value of field f into request.
-func (r *reader) parseValue(f fieldSet, request *row, slab *trace.Slab) {
-	switch s := &r.scanner; f {
+// parseValue reads the value of field field into request.
+func (r *reader) parseValue(field fieldSet, request *row, slab *trace.Slab) {
+	switch scanner := &r.scanner; field {
 	case timeField:
 		request.timeMs = r.parseTimeMs()
 	case inputField:
-		request.inputTokens = s.Count(wantTokens)
+		request.inputTokens = scanner.Count(wantTokens)
 	case outputField:
-		request.outputTokens = s.Count(wantTokens)
+		request.outputTokens = scanner.Count(wantTokens)
 	case idsField:
-		r.idBuf = s.Uint64s(r.idBuf[:0], wantBlockID)
+		r.idBuf = scanner.Uint64s(r.idBuf[:0], wantBlockID)
 		request.blockIDs = slab.IDs(r.idBuf)
 	case outputIDsField:
-		r.tokenBuf = s.Uint32s(r.tokenBuf[:0], wantTokenID)
+		r.tokenBuf = scanner.Uint32s(r.tokenBuf[:0], wantTokenID)
 		request.outputIDs = slab.Tokens(r.tokenBuf)
 	case sessionField:
-		request.sessionID = slab.Text(s.Name(wantText))
+		request.sessionID = slab.Text(scanner.Name(wantText))
 	case requestField:
-		request.requestID = slab.Text(s.Name(wantText))
+		request.requestID = slab.Text(scanner.Name(wantText))
 	case delayField:
 		request.delayMs = r.parseTimeMs()
 	case priorityField:
-		request.priority = int32(s.Int(math.MinInt32, math.MaxInt32, wantInt32))
+		request.priority = int32(scanner.Int(math.MinInt32, math.MaxInt32, wantInt32))
 		request.hasPriority = true
 	case strictField:
-		request.strictPriority = uint32(s.Int(0, math.MaxUint32, wantUint32))
+		request.strictPriority = uint32(scanner.Int(0, math.MaxUint32, wantUint32))
 	case classField:
-		request.class = slab.Text(s.Name(wantText))
+		request.class = slab.Text(scanner.Name(wantText))
 	case rankField:
-		request.dpRank = new(s.Count("a data-parallel rank of 0 or more"))
+		request.dpRank = new(scanner.Count("a data-parallel rank of 0 or more"))
 	case blockSizeField:
-		if size := s.Count(wantTokens); int(size) != r.format.blockSize {
+		if size := scanner.Count(wantTokens); int(size) != r.format.blockSize {
 			message := usererr.Invalid(
 				usererr.This,
 				size,
@@ -185,11 +185,11 @@ func (r *reader) parseValue(f fieldSet, request *row, slab *trace.Slab) {
 			).
 				Remedy("Give all rows the same block_size.").
 				Advise("trace.block_size", "Remove a --block-size that differs from it.")
-			s.Refuse("", fmt.Sprint(size), message.Expectation(), message)
+			scanner.Refuse("", fmt.Sprint(size), message.Expectation(), message)
 		}
 	case coverField:
-		if cover := s.Text(wantText); string(cover) != r.format.idsCover {
-			s.Fail("", jsonrow.Excerpt(cover), r.format.idsCover+", as --ids-cover or the first row says")
+		if cover := scanner.Text(wantText); string(cover) != r.format.idsCover {
+			scanner.Fail("", jsonrow.Excerpt(cover), r.format.idsCover+", as --ids-cover or the first row says")
 		}
 	}
 }
@@ -209,8 +209,8 @@ func (r *reader) parseTimeMs() float64 {
 	return jsonrow.Micros(v * unitMs)
 }
 
-// skipUnknown handles a field that Mooncake lacks, and fails if it belongs to another format.
-func (r *reader) skipUnknown(name string, request *row) {
+// parseExtraField handles a field that Mooncake lacks, and fails if it belongs to another format.
+func (r *reader) parseExtraField(name string, request *row) {
 	s := &r.scanner
 	switch value := s.Raw(); name {
 	case "chat_id", "parent_chat_id":
@@ -246,13 +246,13 @@ func (r *reader) countOrUnread(name string, value []byte) int32 {
 
 // validate checks that required fields are present and that lengths match ids.
 func (r *reader) validate(seen fieldSet, request *row) {
-	s := &r.scanner
+	scanner := &r.scanner
 	if seen&outputField == 0 {
-		s.Missing("output_length", wantTokens)
+		scanner.Missing("output_length", wantTokens)
 	}
 	if seen&outputIDsField != 0 && len(request.outputIDs) != int(request.outputTokens) {
 		message := jsonrow.WrongLength(len(request.outputIDs), "id", int(request.outputTokens), "as output_length says")
-		s.Refuse(
+		scanner.Refuse(
 			"output_token_ids",
 			human.Plural(len(request.outputIDs), "id"),
 			human.Plural(request.outputTokens, "id"),
@@ -263,12 +263,12 @@ func (r *reader) validate(seen fieldSet, request *row) {
 	// Without input_length, the prompt fills all of its blocks.
 	if seen&inputField == 0 {
 		if len(request.blockIDs) == 0 {
-			s.Missing("input_length", wantTokens+", unless the row has hash_ids")
+			scanner.Missing("input_length", wantTokens+", unless the row has hash_ids")
 			return
 		}
 		tokens := int64(len(request.blockIDs)) * int64(r.format.blockSize)
 		if tokens > math.MaxInt32 {
-			s.Fail("hash_ids", human.Plural(len(request.blockIDs), "id"),
+			scanner.Fail("hash_ids", human.Plural(len(request.blockIDs), "id"),
 				"short enough for a prompt of at most 2,147,483,647 tokens")
 			return
 		}

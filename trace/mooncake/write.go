@@ -115,14 +115,14 @@ func (w *Writer) resemblesDeltas(t *trace.Task) bool {
 
 // buildRow builds the line of a turn.
 func (w *Writer) buildRow(turn *flat.Turn) {
-	n := turn.Node
+	node := turn.Node
 	w.line.Begin()
 	if !math.IsNaN(turn.TimeMs) {
 		w.line.Time("timestamp", turn.TimeMs)
 	}
-	w.line.Int("input_length", int64(n.InputTokens))
-	w.line.Int("output_length", int64(n.OutputTokens))
-	w.writeIDs(n)
+	w.line.Int("input_length", int64(node.InputTokens))
+	w.line.Int("output_length", int64(node.OutputTokens))
+	w.writeIDs(node)
 
 	// The request id is written only if a reader would derive another one.
 	impliedID := "request_" + strconv.FormatInt(w.numRows, 10)
@@ -130,19 +130,19 @@ func (w *Writer) buildRow(turn *flat.Turn) {
 		w.line.Text("session_id", turn.Session)
 		impliedID = turn.Session + ":" + strconv.Itoa(turn.Number)
 	}
-	if n.ID != impliedID {
-		w.line.Text("request_id", n.ID)
+	if node.ID != impliedID {
+		w.line.Text("request_id", node.ID)
 	}
 
 	if turn.Previous != nil && !turn.Implied {
 		w.line.Time("delay", turn.PauseMs)
 	}
-	if n.Priority != 0 || (w.writesZeroPriority && !n.NoPriority) {
-		w.line.Int("priority", int64(n.Priority))
+	if node.Priority != 0 || (w.writesZeroPriority && !node.NoPriority) {
+		w.line.Int("priority", int64(node.Priority))
 	}
 
-	if d := n.Details; d != nil {
-		images, imageTokens := n.Images()
+	if d := node.Details; d != nil {
+		images, imageTokens := node.Images()
 		w.line.Count("num_images", int64(images))
 		w.line.Count("image_tokens", int64(imageTokens))
 		w.line.Count("strict_priority", int64(d.StrictPriority))
@@ -154,11 +154,11 @@ func (w *Writer) buildRow(turn *flat.Turn) {
 }
 
 // writeIDs writes block ids and output ids.
-func (w *Writer) writeIDs(n *trace.Node) {
-	ids, derived := w.blockIDs(n)
+func (w *Writer) writeIDs(node *trace.Node) {
+	ids, derived := w.blockIDs(node)
 	if derived {
-		w.flat.Lose(n.Input.Leaf().Tokens != nil, "input.tokens")
-		w.flat.Lose(n.Extends >= 0 || !w.derivesIDs, "input.extends")
+		w.flat.Lose(node.Input.Leaf().Tokens != nil, "input.tokens")
+		w.flat.Lose(node.Extends >= 0 || !w.derivesIDs, "input.extends")
 	}
 
 	if len(ids) > 0 {
@@ -171,14 +171,14 @@ func (w *Writer) writeIDs(n *trace.Node) {
 		w.line.Text("ids_cover", trace.CoverFull)
 	}
 
-	if n.Output == nil {
+	if node.Output == nil {
 		return
 	}
-	if l := n.Output.Leaf(); l.Tokens != nil {
+	if l := node.Output.Leaf(); l.Tokens != nil {
 		jsonrow.List(&w.line, "output_token_ids", l.Tokens)
 	} else {
 		w.flat.Lose(
-			l.Length > 0 && l.Stream != trace.Generated(n.ID, 0).Leaf().Stream,
+			l.Length > 0 && l.Stream != trace.Generated(node.ID, 0).Leaf().Stream,
 			"output",
 		)
 	}

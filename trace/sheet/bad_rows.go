@@ -11,32 +11,32 @@ import (
 // badRowsError lists only the first bad rows of a log, and always has a remedy.
 type badRowsError struct{ cause *trace.Refusal }
 
-func (r badRowsError) Unwrap() error { return r.cause }
+func (e badRowsError) Unwrap() error { return e.cause }
 
-func (r badRowsError) Error() string { return r.Message().Error() }
+func (e badRowsError) Error() string { return e.Message().Error() }
 
 // Message returns as many bad rows as fit into eight lines together with their remedies.
-func (r badRowsError) Message() *usererr.Error {
+func (e badRowsError) Message() *usererr.Error {
 	const maxLines = 8
-	numRows := min(len(r.cause.Faults), maxLines)
-	for numRows > 1 && strings.Count(r.firstRows(numRows).Error(), "\n") >= maxLines {
+	numRows := min(len(e.cause.Faults), maxLines)
+	for numRows > 1 && strings.Count(e.firstRows(numRows).Error(), "\n") >= maxLines {
 		numRows--
 	}
-	return r.firstRows(numRows)
+	return e.firstRows(numRows)
 }
 
 // firstRows lists some of the bad rows, and counts the others.
-func (r badRowsError) firstRows(numRows int) *usererr.Error {
+func (e badRowsError) firstRows(numRows int) *usererr.Error {
 	brief := trace.Refusal{
-		Faults: r.cause.Faults[:numRows],
-		More:   r.cause.More + len(r.cause.Faults) - numRows,
+		Faults: e.cause.Faults[:numRows],
+		More:   e.cause.More + len(e.cause.Faults) - numRows,
 	}
 	message := brief.Message()
 
 	switch {
 	case message.Remedies() != nil:
 		return message
-	case len(r.cause.Faults) == 1:
+	case len(e.cause.Faults) == 1:
 		return message.Remedy("Correct or remove this row.")
 	}
 	return message.Remedy("Correct or remove these rows.")

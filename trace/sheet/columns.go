@@ -76,7 +76,7 @@ var jsonSyntax = &table.Header{Separator: ',', Decimal: '.'}
 
 // findColumns reads the columns at the start of a file. It returns nil if there are none.
 func findColumns(head []byte, options *Options, partitions []readerkit.Partition) *columnSet {
-	c := &columnSet{
+	columns := &columnSet{
 		options:           options,
 		exporter:          genericExporter,
 		defaultUnit:       seconds,
@@ -84,31 +84,31 @@ func findColumns(head []byte, options *Options, partitions []readerkit.Partition
 		confirmedSuspects: map[int]bool{},
 	}
 	if isJSON(head) {
-		c.Header = jsonSyntax
-		c.jsonRoot = &jsonField{column: -1}
+		columns.Header = jsonSyntax
+		columns.jsonRoot = &jsonField{column: -1}
 	} else {
-		c.Header = findHeader(head, options)
-		if c.Header == nil {
+		columns.Header = findHeader(head, options)
+		if columns.Header == nil {
 			return nil
 		}
 	}
 
-	for _, name := range c.Header.Names {
-		c.tableFields = append(c.tableFields, &jsonField{
+	for _, name := range columns.Header.Names {
+		columns.tableFields = append(columns.tableFields, &jsonField{
 			name:   name,
-			column: c.addColumn(name, inRow),
+			column: columns.addColumn(name, inRow),
 			depth:  1,
 		})
 	}
 	for _, p := range withDate(partitions) {
-		c.addColumn(p.Name, inPath)
-		c.pathCells = append(c.pathCells, p.Value)
+		columns.addColumn(p.Name, inPath)
+		columns.pathCells = append(columns.pathCells, p.Value)
 	}
 
-	c.discoverFields(head)
-	c.elapsedColumn = c.findElapsed(head)
-	c.resolveColumns()
-	return c
+	columns.discoverFields(head)
+	columns.elapsedColumn = columns.findElapsed(head)
+	columns.resolveColumns()
+	return columns
 }
 
 func findHeader(head []byte, o *Options) *table.Header {
@@ -200,14 +200,14 @@ func (c *columnSet) rankedColumns(rankOf func(column int) int) (columns []int) {
 }
 
 // findRole returns the columns of a role, best first.
-func (c *columnSet) findRole(r columnRole) []int {
-	columns := c.exporterColumns(roleSettingKeys[r])
+func (c *columnSet) findRole(role columnRole) []int {
+	columns := c.exporterColumns(roleSettingKeys[role])
 	if columns == nil {
-		columns = c.rankedColumns(func(i int) int { return c.roleRank(r, i) })
+		columns = c.rankedColumns(func(i int) int { return c.roleRank(role, i) })
 	}
 
 	// A column of the path is a last resort, and never the arrival, because a folder's name holds at most the day.
-	if len(columns) > 0 && (r == roleArrival || c.origins[columns[0]] != inPath) {
+	if len(columns) > 0 && (role == roleArrival || c.origins[columns[0]] != inPath) {
 		columns = slices.DeleteFunc(columns, func(i int) bool { return c.origins[i] == inPath })
 	}
 
@@ -218,13 +218,13 @@ func (c *columnSet) findRole(r columnRole) []int {
 	}
 
 	// The exporter's counts may first appear in a later row, so reserve their column.
-	if name := c.exporter.expectedCounts[r]; len(columns) == 0 && name != "" {
+	if name := c.exporter.expectedCounts[role]; len(columns) == 0 && name != "" {
 		if c.lookUpColumn(name) < 0 {
 			c.addColumn(name, notYetSeen)
 		}
 		columns = []int{c.lookUpColumn(name)}
 	}
-	return c.applyUserChoice(roleSettingKeys[r], columns)
+	return c.applyUserChoice(roleSettingKeys[role], columns)
 }
 
 // findArrival finds the columns of the arrival, and the unit that they state.
@@ -315,15 +315,15 @@ func (c *columnSet) cellsInRow(cells []string) []string {
 	return cells[:len(c.tableFields)]
 }
 
-func (c *columnSet) roleRank(r columnRole, column int) int {
-	rank, _ := matchRole(r, c.Keys[column])
+func (c *columnSet) roleRank(role columnRole, column int) int {
+	rank, _ := matchRole(role, c.Keys[column])
 	return rank
 }
 
-func (c *columnSet) hasRole(r columnRole) bool   { return len(c.byRole[r]) > 0 }
-func (c *columnSet) roleColumn(r columnRole) int { return c.byRole[r][0] }
-func (c *columnSet) roleColumnName(r columnRole) string {
-	return human.Printable(c.Names[c.roleColumn(r)])
+func (c *columnSet) hasRole(role columnRole) bool   { return len(c.byRole[role]) > 0 }
+func (c *columnSet) roleColumn(role columnRole) int { return c.byRole[role][0] }
+func (c *columnSet) roleColumnName(role columnRole) string {
+	return human.Printable(c.Names[c.roleColumn(role)])
 }
 
 // nameList formats the column names for a message.
@@ -355,8 +355,8 @@ func Sniff(head []byte) bool {
 		return false
 	}
 
-	for r := range numRoles {
-		if c.hasRole(r) {
+	for role := range numRoles {
+		if c.hasRole(role) {
 			numFound++
 		}
 	}
@@ -369,25 +369,25 @@ func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 		return place.Fault("hash_ids", "block ids", "no such column").Worded(readerkit.OtherFormatError("mooncake"))
 	}
 
-	for r := range numRoles {
-		switch candidates := c.byRole[r]; {
-		case len(candidates) == 0 && r != roleArrival:
-			message := usererr.New("no column is known to hold the %s tokens", roleSettingKeys[r]).
+	for role := range numRoles {
+		switch candidates := c.byRole[role]; {
+		case len(candidates) == 0 && role != roleArrival:
+			message := usererr.New("no column is known to hold the %s tokens", roleSettingKeys[role]).
 				Remedy("Say which column is which: %s", c.suggestFlags(head)).
-				Remedy("Or add a column named %s.", roleNameExamples[r]).
+				Remedy("Or add a column named %s.", roleNameExamples[role]).
 				Remedy("%s", c.describeColumns())
-			return place.Fault("", c.nameList(), "a column "+roleNameExamples[r]).Worded(message)
+			return place.Fault("", c.nameList(), "a column "+roleNameExamples[role]).Worded(message)
 		case len(candidates) < 2 ||
 			c.exporter != genericExporter ||
-			c.roleRank(r, candidates[0]) < 0 ||
+			c.roleRank(role, candidates[0]) < 0 ||
 			c.origins[candidates[0]] != c.origins[candidates[1]]:
-		case c.roleRank(r, candidates[0]) == c.roleRank(r, candidates[1]) &&
-			(r == roleArrival || c.Keys[candidates[0]] == c.Keys[candidates[1]]):
+		case c.roleRank(role, candidates[0]) == c.roleRank(role, candidates[1]) &&
+			(role == roleArrival || c.Keys[candidates[0]] == c.Keys[candidates[1]]):
 			message := usererr.New("the columns %q and %q both look like the request's %s",
-				c.Names[candidates[0]], c.Names[candidates[1]], roleSettingKeys[r]).
+				c.Names[candidates[0]], c.Names[candidates[1]], roleSettingKeys[role]).
 				Remedy("Remove one of them.").
-				Advise("", "Or choose one, as with %s.", flagFor(roleSettingKeys[r], c.Names[candidates[0]]))
-			return place.Fault("", c.nameList(), "one column "+roleNameExamples[r]).Worded(message)
+				Advise("", "Or choose one, as with %s.", flagFor(roleSettingKeys[role], c.Names[candidates[0]]))
+			return place.Fault("", c.nameList(), "one column "+roleNameExamples[role]).Worded(message)
 		}
 	}
 	return nil

@@ -117,15 +117,15 @@ func (r *rowReader) readCounts(file *fileLayout, row *logRow) (hasCounts bool, e
 }
 
 // nonEmptyColumn returns the column of a role in one row. An exporter may leave its best column empty.
-func (c *columnSet) nonEmptyColumn(r columnRole, cells []string) int {
+func (c *columnSet) nonEmptyColumn(role columnRole, cells []string) int {
 	if c.exporter != genericExporter {
-		for _, columns := range [...][]int{c.byRole[r], c.partColumns[r]} {
+		for _, columns := range [...][]int{c.byRole[role], c.partColumns[role]} {
 			if first := slices.IndexFunc(columns, func(i int) bool { return !isMissing(cells[i]) }); first >= 0 {
 				return columns[first]
 			}
 		}
 	}
-	return c.roleColumn(r)
+	return c.roleColumn(role)
 }
 
 // readLength reads the prompt or the output of a row, from one column or from its parts.

@@ -15,7 +15,7 @@ import (
 )
 
 // Describe reports how the files were read, and corrects the assumptions of [logFormat.open].
-func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) {
+func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err error) {
 	format := r.format
 	if n := len(report.Classes); format.options.ClassColumn != "" &&
 		report.Calls > 0 &&
@@ -31,10 +31,10 @@ func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) 
 	}
 
 	// Time 0 moves to the earliest date. That keeps the order of the dates, but not their place among times from 0.
-	if r.earliestDate < format.zeroOffset {
-		format.zeroOffset = r.earliestDate
+	if r.minDateOffset < format.zeroOffset {
+		format.zeroOffset = r.minDateOffset
 		format.needsReread = format.hasMixedClocks
-		report.FirstMs, report.LastMs = 0, float64(r.latestDate-r.earliestDate)/1e6
+		report.FirstMs, report.LastMs = 0, float64(r.maxDateOffset-r.minDateOffset)/1e6
 	}
 
 	// Repeated ids mean that the results of several runs were joined.
@@ -73,7 +73,7 @@ func (r *rowReader) Describe(h *trace.Header, report *trace.Report) (err error) 
 	}
 	r.stats.addNotes(report)
 
-	h.Reading = format.reading()
+	header.Reading = format.reading()
 	report.Failed = format.failedNodes()
 	format.numFailedAnswers = r.stats.numFailedAnswers
 	format.filler.numLackingCounts = r.stats.numLackingCounts

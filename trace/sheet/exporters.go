@@ -32,8 +32,8 @@ type exporterSpec struct {
 	isHit           func(cell string) bool // reads its column cache_hit
 }
 
-// namesOriginal reports whether a cell holds the id of the request whose answer was repeated.
-func namesOriginal(cell string) bool { return strings.Trim(cell, "0-") != "" }
+// holdsOriginalID reports whether a cell holds the id of the request whose answer was repeated.
+func holdsOriginalID(cell string) bool { return strings.Trim(cell, "0-") != "" }
 
 // genericExporter is the exporter of all other logs.
 var genericExporter = &exporterSpec{}
@@ -93,7 +93,7 @@ var knownExporters = []*exporterSpec{
 			roleOutput: regexp.MustCompile(`^(completion|completionaudio|reasoning)tokens$`),
 		},
 		redundantKeys: regexp.MustCompile(`^(requestbody|responsebody|llmschema|promptcachewrite)`),
-		isHit:         namesOriginal,
+		isHit:         holdsOriginalID,
 	},
 	// Langfuse: the fields of its export to blob storage, which its API writes in camel case. The keys of
 	// usage_details do not overlap, and those with "input" or "output" add up to the prompt or the
@@ -174,7 +174,7 @@ var knownExporters = []*exporterSpec{
 			"cache_hit": keysWithDataPrefix(`response_cache_source_id`),
 		},
 		redundantKeys: regexp.MustCompile(`^(data)?(nativetokens|usage)`),
-		isHit:         namesOriginal,
+		isHit:         holdsOriginalID,
 	},
 }
 
@@ -241,15 +241,15 @@ func (c *columnSet) exporterColumns(settingKey string) (columns []int) {
 }
 
 // findParts returns the columns that add up to a role, or nil if its own column is the whole.
-func (c *columnSet) findParts(r columnRole) (parts []int) {
+func (c *columnSet) findParts(role columnRole) (parts []int) {
 	for i, key := range c.Keys {
-		if matchesKey(c.exporter.partKeys[r], key) &&
+		if matchesKey(c.exporter.partKeys[role], key) &&
 			c.origins[i] != inPath &&
 			!c.options.Plain {
 			parts = append(parts, i)
 		}
 	}
-	if !c.hasRole(r) || !slices.Contains(parts, c.roleColumn(r)) {
+	if !c.hasRole(role) || !slices.Contains(parts, c.roleColumn(role)) {
 		return nil
 	}
 	return parts

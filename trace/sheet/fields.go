@@ -92,9 +92,9 @@ func (c *columnSet) appendDerivedCells(state *rowSplitter) {
 }
 
 // readObject reads the members of the next object. inText says that it lies in a cell or a string.
-func (c *columnSet) readObject(s *jsonrow.Scanner, parent *jsonField, inText bool, state *rowSplitter) {
-	for s.Open(); ; {
-		key, ok := s.Key()
+func (c *columnSet) readObject(scanner *jsonrow.Scanner, parent *jsonField, inText bool, state *rowSplitter) {
+	for scanner.Open(); ; {
+		key, ok := scanner.Key()
 		if !ok {
 			return
 		}
@@ -105,23 +105,23 @@ func (c *columnSet) readObject(s *jsonrow.Scanner, parent *jsonField, inText boo
 			state.cells = append(state.cells, make([]string, len(c.Names)-len(state.cells))...)
 		}
 		if field == nil {
-			s.Skip()
+			scanner.Skip()
 			continue
 		}
 
 		descends := field.depth < maxJSONDepth &&
 			(state.discoversFields || state.fillsAllCells || field.hasWantedMember)
-		if descends && s.AtObject() {
+		if descends && scanner.AtObject() {
 			if state.discoversFields && !field.isObject {
 				field.isObject = true
 				c.objectColumns[field.column] = true
 			}
-			c.readObject(s, field, inText, state)
+			c.readObject(scanner, field, inText, state)
 			continue
 		}
 
 		// A string that starts with a brace may itself hold an object.
-		raw := s.Raw()
+		raw := scanner.Raw()
 		if descends && bytes.HasPrefix(raw, []byte(`"{`)) {
 			c.readEmbeddedObject(cellOf(raw), field, state)
 		} else if field.column >= 0 && (field.isWanted || state.fillsAllCells) && state.cells[field.column] == "" {
@@ -147,27 +147,27 @@ func cellOf(raw []byte) string {
 var mentionsTokens = regexp.MustCompile(`(?i)tokens["']? ?[:=] ?\d`)
 
 // readEmbeddedObject reads the object in a cell or a string, as JSON or as Python prints it.
-func (c *columnSet) readEmbeddedObject(text string, f *jsonField, state *rowSplitter) {
-	s := &state.scanners[f.depth]
+func (c *columnSet) readEmbeddedObject(text string, field *jsonField, state *rowSplitter) {
+	s := &state.scanners[field.depth]
 	read := func(json []byte) bool {
 		s.Reset(json)
-		c.readObject(s, f, true, state)
+		c.readObject(s, field, true, state)
 		s.Close()
 		return s.Fault() == nil
 	}
 
-	state.textBufs[f.depth] = append(state.textBufs[f.depth][:0], text...)
-	if read(state.textBufs[f.depth]) ||
-		read(fromPython(textfile.ToUTF8(state.textBufs[f.depth]))) ||
+	state.textBufs[field.depth] = append(state.textBufs[field.depth][:0], text...)
+	if read(state.textBufs[field.depth]) ||
+		read(fromPython(textfile.ToUTF8(state.textBufs[field.depth]))) ||
 		!state.discoversFields ||
-		f.malformedHasCounts {
+		field.malformedHasCounts {
 		return
 	}
 
 	// Remember the first malformed line, but prefer the first one that mentions token counts.
-	f.malformedHasCounts = mentionsTokens.MatchString(text)
-	if f.malformedLine == 0 || f.malformedHasCounts {
-		f.malformedLine = state.line
+	field.malformedHasCounts = mentionsTokens.MatchString(text)
+	if field.malformedLine == 0 || field.malformedHasCounts {
+		field.malformedLine = state.line
 	}
 }
 

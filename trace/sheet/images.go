@@ -61,13 +61,13 @@ type imageStats struct {
 	invalidColumn                string
 }
 
-func (s *imageStats) add(m *rowImages) {
-	if m.addedToPrompt {
+func (s *imageStats) add(images *rowImages) {
+	if images.addedToPrompt {
 		s.numAddedToPrompt++
 	}
-	if m.invalidColumn != "" {
+	if images.invalidColumn != "" {
 		s.numInvalid++
-		s.invalidColumn = m.invalidColumn
+		s.invalidColumn = images.invalidColumn
 	}
 }
 

@@ -20,25 +20,25 @@ func SniffJSON(head []byte) bool {
 		return false
 	}
 
-	c := findColumns(head, &Options{}, nil)
-	if !c.hasRole(roleInput) || !c.hasRole(roleOutput) || c.Column("hash_ids") >= 0 {
+	columns := findColumns(head, &Options{}, nil)
+	if !columns.hasRole(roleInput) || !columns.hasRole(roleOutput) || columns.Column("hash_ids") >= 0 {
 		return false
 	}
 
 	hasEither := func(a, b string) bool {
-		return slices.Contains(c.Names, a) || slices.Contains(c.Names, b)
+		return slices.Contains(columns.Names, a) || slices.Contains(columns.Names, b)
 	}
 	switch {
 	case !hasEither("input_length", "input_tokens") || !hasEither("output_length", "output_tokens"):
 		return true
-	case slices.ContainsFunc(c.Names, func(name string) bool { return strings.HasPrefix(name, "hash_ids.") }): // RAGPulse's ids of passages
+	case slices.ContainsFunc(columns.Names, func(name string) bool { return strings.HasPrefix(name, "hash_ids.") }): // RAGPulse's ids of passages
 		return true
-	case !c.hasRole(roleArrival) || hasEither("delay", "delay_ms"):
+	case !columns.hasRole(roleArrival) || hasEither("delay", "delay_ms"):
 		return false
 	}
 
 	// The counts have Mooncake's names, so the clock and the remaining names decide.
-	clock := c.detectClock(head).clock
+	clock := columns.detectClock(head).clock
 	switch {
 	case clock.isDate:
 		return true

@@ -81,7 +81,7 @@ func newLogStats() logStats {
 		evidenceByModel: map[string]*usage.Evidence{},
 		ticks:           fileTicks{},
 		firstHits:       firstHits{bySession: map[uint64]firstHit{}, sessionlessByHit: map[int32]int{}},
-		pendingLenders:  newLenders(),
+		pendingLenders:  newLenderPool(),
 		overlaps:        overlapCounts{countedTwice: map[string]int{}, totalTooLow: map[string]int{}},
 	}
 }

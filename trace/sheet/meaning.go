@@ -92,16 +92,16 @@ func meaningOf(key string) (columnMeaning, int) {
 }
 
 // candidates returns the columns of a meaning, best first.
-func (c *columnSet) candidates(m columnMeaning) []int {
-	settingKey := meaningSettingKeys[m]
-	if m == colSpanKind {
+func (c *columnSet) candidates(wanted columnMeaning) []int {
+	settingKey := meaningSettingKeys[wanted]
+	if wanted == colSpanKind {
 		return c.exporterColumns("kind")
 	}
 
 	columns := c.rankedColumns(func(i int) int {
 		meaning, rank := meaningOf(c.Keys[i])
-		mayBeInPath := m == colSession || m == colModel || m == colWarmUp
-		if meaning != m || (c.origins[i] == inPath && !mayBeInPath) {
+		mayBeInPath := wanted == colSession || wanted == colModel || wanted == colWarmUp
+		if meaning != wanted || (c.origins[i] == inPath && !mayBeInPath) {
 			return -1
 		}
 		return rank
@@ -135,18 +135,18 @@ func (c *columnSet) findMeanings() {
 }
 
 func (c *columnSet) usesMeaning(m columnMeaning, o *Options) bool {
-	shares := o.Sharing != SharingNone && (!o.Plain || o.Sharing != "")
+	usesSharing := o.Sharing != SharingNone && (!o.Plain || o.Sharing != "")
 	switch m {
 	case colModel, colSpanKind:
 		return true
 	case colSession:
-		return shares && !c.hasSingleSession
+		return usesSharing && !c.hasSingleSession
 	case colEndpoint:
 		return o.fillsGaps()
 	case colPriority:
 		return !o.Plain && !c.hasNonIntegerPriority
 	case colCacheRead:
-		return shares || !o.Plain
+		return usesSharing || !o.Plain
 	case colRequestID: // joined runs repeat their ids, and without times a repeated id may be a repeated prompt
 		return !o.Plain && c.resultIDColumn < 0 && c.hasRole(roleArrival)
 	}

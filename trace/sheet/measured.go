@@ -105,34 +105,34 @@ func (m *measureColumns) hasAnyValue(cells []string, measures ...measureKind) bo
 
 // findMeasureColumns finds the columns of measures by their names.
 func (c *columnSet) findMeasureColumns() *measureColumns {
-	m, ranks := &measureColumns{}, make([]int, len(c.Keys))
+	measures, ranks := &measureColumns{}, make([]int, len(c.Keys))
 	for i, key := range c.Keys {
 		measure, rank, _ := measureOf(key)
 		isArrival := c.hasRole(roleArrival) && i == c.roleColumn(roleArrival)
 		if rank >= 0 && !isArrival && c.hasCells(i) && !matchesKey(c.exporter.misleadingKeys, key) {
-			m.columns[measure] = append(m.columns[measure], i)
+			measures.columns[measure] = append(measures.columns[measure], i)
 			ranks[i] = rank
 		}
 	}
 
 	// Order each measure's columns, best first. The user's choice wins, and then the exporter's.
 	for measure := range numMeasures {
-		slices.SortStableFunc(m.columns[measure], func(a, b int) int {
+		slices.SortStableFunc(measures.columns[measure], func(a, b int) int {
 			return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b])
 		})
 		if measure == measureLatency && c.elapsedColumn >= 0 {
-			m.columns[measure] = slices.Insert(m.columns[measure], 0, c.elapsedColumn)
+			measures.columns[measure] = slices.Insert(measures.columns[measure], 0, c.elapsedColumn)
 		}
-		m.columns[measure] = c.applyUserChoice(
+		measures.columns[measure] = c.applyUserChoice(
 			measureSettingKeys[measure],
-			append(c.exporterColumns(measureSettingKeys[measure]), m.columns[measure]...),
+			append(c.exporterColumns(measureSettingKeys[measure]), measures.columns[measure]...),
 		)
 	}
 
 	if c.options.fillsGaps() {
-		m.columns[measureStatus] = append(m.columns[measureStatus], c.exporterColumns("status")...)
+		measures.columns[measureStatus] = append(measures.columns[measureStatus], c.exporterColumns("status")...)
 	}
-	return m
+	return measures
 }
 
 // namesMeasuredTimes reports whether a column is named like a duration that was measured.
@@ -146,9 +146,9 @@ func (c *columnSet) namesMeasuredTimes() bool {
 
 // findMeasures finds the measured times of a file, whose clock must be known.
 func (f *fileLayout) findMeasures(head []byte) *measureColumns {
-	m := f.findMeasureColumns()
-	if f.firstTimeText == "" || !m.isTimed() {
-		return f.keepOnlyOutcomes(m)
+	measures := f.findMeasureColumns()
+	if f.firstTimeText == "" || !measures.isTimed() {
+		return f.keepOnlyOutcomes(measures)
 	}
 
 	var rows [][]string
@@ -160,26 +160,26 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 	}
 
 	// Drop the columns of times that cannot be read, or that usually lie before the arrival.
-	endColumns := slices.Clone(m.columns[measureEnd])
+	endColumns := slices.Clone(measures.columns[measureEnd])
 	for _, measure := range []measureKind{measureFirstToken, measureEnd} {
-		m.columns[measure] = slices.DeleteFunc(m.columns[measure], func(column int) bool {
+		measures.columns[measure] = slices.DeleteFunc(measures.columns[measure], func(column int) bool {
 			return !(median(rows, func(cells []string) float64 {
 				return f.msSinceArrival(cells, column, f.sampleDateOrder())
 			}) >= 0)
 		})
 	}
-	if !m.isTimed() {
-		return f.keepOnlyOutcomes(m)
+	if !measures.isTimed() {
+		return f.keepOnlyOutcomes(measures)
 	}
 
-	f.findUnits(m, rows)
-	m.stampsAreEnds = f.options.fillsGaps() && f.timestampsAreEnds(m, rows, endColumns)
-	m.stampsMayBeEnds = !m.stampsAreEnds &&
-		!m.has(measureFirstToken) &&
-		!m.has(measureEnd) &&
+	f.findUnits(measures, rows)
+	measures.stampsAreEnds = f.options.fillsGaps() && f.timestampsAreEnds(measures, rows, endColumns)
+	measures.stampsMayBeEnds = !measures.stampsAreEnds &&
+		!measures.has(measureFirstToken) &&
+		!measures.has(measureEnd) &&
 		!startTimePattern.MatchString(f.Keys[f.roleColumn(roleArrival)])
-	m.stepMs = f.clockStepMs(rows)
-	return m
+	measures.stepMs = f.clockStepMs(rows)
+	return measures
 }
 
 // sampleDateOrder returns the order in which the dates of the first rows can be read.
@@ -241,10 +241,10 @@ func unitFor(number, minMs float64) *timeUnit {
 
 // findUnits gives each duration the unit that its name states, or else the one in which it is usual.
 // A TTFT takes the unit of the latency if that is possible.
-func (f *fileLayout) findUnits(m *measureColumns, rows [][]string) {
+func (f *fileLayout) findUnits(measures *measureColumns, rows [][]string) {
 	medianOf := func(measure measureKind, perToken bool) float64 {
 		return median(rows, func(cells []string) float64 {
-			number, ok := f.Number(cells[m.columns[measure][0]])
+			number, ok := f.Number(cells[measures.columns[measure][0]])
 			tokens, _ := f.Whole(cells[f.roleColumn(roleOutput)], f.roleColumn(roleOutput))
 			switch {
 			case !ok || number <= 0 || tokens <= 0:
@@ -257,33 +257,33 @@ func (f *fileLayout) findUnits(m *measureColumns, rows [][]string) {
 	}
 
 	for _, measure := range []measureKind{measureLatency, measureTPOT, measureTTFT} {
-		if !m.has(measure) {
+		if !measures.has(measure) {
 			continue
 		}
-		column := m.columns[measure][0]
-		_, _, m.units[measure] = measureOf(f.Keys[column])
-		m.units[measure] = cmp.Or(
-			m.units[measure],
+		column := measures.columns[measure][0]
+		_, _, measures.units[measure] = measureOf(f.Keys[column])
+		measures.units[measure] = cmp.Or(
+			measures.units[measure],
 			unitOfName(f.Names[column]),
 			f.unitBelow(column),
 		)
-		if m.units[measure] != nil {
+		if measures.units[measure] != nil {
 			continue
 		}
 
 		number := medianOf(measure, measure == measureLatency)
-		m.units[measure] = unitFor(number, minUsualTPOTMs)
+		measures.units[measure] = unitFor(number, minUsualTPOTMs)
 		if !math.IsNaN(number) { // otherwise the cells have units, or nothing
-			m.withGuessedUnit = append(m.withGuessedUnit, measure)
+			measures.withGuessedUnit = append(measures.withGuessedUnit, measure)
 		}
 		if measure != measureTTFT {
 			continue
 		}
-		m.units[measureTTFT] = unitFor(number, minUsualTTFTMs)
-		if latencyUnit := m.units[measureLatency]; latencyUnit != nil &&
+		measures.units[measureTTFT] = unitFor(number, minUsualTTFTMs)
+		if latencyUnit := measures.units[measureLatency]; latencyUnit != nil &&
 			number*latencyUnit.ms >= minTTFTMs &&
 			number <= medianOf(measureLatency, false) {
-			m.units[measureTTFT] = latencyUnit
+			measures.units[measureTTFT] = latencyUnit
 		}
 	}
 }
@@ -336,16 +336,16 @@ type servingResult struct {
 
 // readServingResult reads how a row's request was served.
 func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace.Slab) {
-	m := file.measures
-	if m == nil {
+	measures := file.measures
+	if measures == nil {
 		return
 	}
 
 	// readMs reads a duration from its own column, or else from the column of the time at which it ended.
 	readMs := func(duration, timestamp measureKind) float64 {
-		ms := m.durationMs(file, duration, r.cells)
-		if !(ms > 0) && m.has(timestamp) {
-			ms = file.msSinceArrival(r.cells, m.columns[timestamp][0], r.format.dateOrder)
+		ms := measures.durationMs(file, duration, r.cells)
+		if !(ms > 0) && measures.has(timestamp) {
+			ms = file.msSinceArrival(r.cells, measures.columns[timestamp][0], r.format.dateOrder)
 		}
 		if !(ms > 0 && ms < maxOffsetMs) { // logs write 0 or -1 for a time that they lack
 			return math.NaN()
@@ -356,7 +356,7 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 	result := &row.result
 	result.ttftMs = readMs(measureTTFT, measureFirstToken)
 	result.latencyMs = readMs(measureLatency, measureEnd)
-	if tpotMs := m.durationMs(file, measureTPOT, r.cells); math.IsNaN(result.latencyMs) &&
+	if tpotMs := measures.durationMs(file, measureTPOT, r.cells); math.IsNaN(result.latencyMs) &&
 		tpotMs > 0 &&
 		tpotMs < maxOffsetMs {
 		result.latencyMs = result.ttftMs + float64(tpotMs*float64(row.outputTokens-1))
@@ -368,10 +368,10 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 		result.latencyMs = math.NaN()
 	}
 
-	result.finish = m.finishReason(r.cells)
-	if m.has(measureInstance) &&
-		!slices.Contains(nullSpellings, r.cells[m.columns[measureInstance][0]]) {
-		result.instance = slab.Text(textfile.ToUTF8([]byte(lastUpstream(r.cells[m.columns[measureInstance][0]]))))
+	result.finish = measures.finishReason(r.cells)
+	if measures.has(measureInstance) &&
+		!slices.Contains(nullSpellings, r.cells[measures.columns[measureInstance][0]]) {
+		result.instance = slab.Text(textfile.ToUTF8([]byte(lastUpstream(r.cells[measures.columns[measureInstance][0]]))))
 	}
 }
 
@@ -409,9 +409,9 @@ func (m *measureColumns) usedColumns() (columns []int) {
 	if m == nil {
 		return nil
 	}
-	for what, list := range m.columns {
+	for measure, list := range m.columns {
 		// Of a time or the instance only the best column is read, but of an outcome all columns are.
-		if measureKind(what) < measureStatus {
+		if measureKind(measure) < measureStatus {
 			list = list[:min(1, len(list))]
 		}
 		columns = append(columns, list...)

@@ -114,7 +114,7 @@ type lenderPool struct {
 	isEmpty             bool            // no row has counts
 }
 
-func newLenders() lenderPool {
+func newLenderPool() lenderPool {
 	return lenderPool{
 		samples:             map[peerGroup]*reservoir{},
 		hasCountsByID:       map[uint64]bool{},

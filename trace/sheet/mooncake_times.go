@@ -13,29 +13,29 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// WithTimes adds the measured times in the rows of inputs to t, which the Mooncake reader has made of
-// them. The requests stay as they are. It returns t itself if the rows have no such times, or if turns
+// WithTimes adds the measured times in the rows of inputs to base, which the Mooncake reader has made of
+// them. The requests stay as they are. It returns base itself if the rows have no such times, or if turns
 // wait for each other, because their ends would move the turns.
-func WithTimes(t trace.Trace, inputs []*trace.Input, o Options) (trace.Trace, error) {
-	userNamedColumns := o.Columns != Columns{}
-	if !t.Report().Independent {
+func WithTimes(base trace.Trace, inputs []*trace.Input, options Options) (trace.Trace, error) {
+	userNamedColumns := options.Columns != Columns{}
+	if !base.Report().Independent {
 		if userNamedColumns {
 			message := usererr.New("%s does not apply", usererr.This).
 				Because("the measured times of Mooncake's sessions are not read").Remedy("Remove it.")
-			return nil, invalid.Setting("column", o.Columns, message)
+			return nil, invalid.Setting("column", options.Columns, message)
 		}
-		return t, nil
+		return base, nil
 	}
-	if !userNamedColumns && !slices.ContainsFunc(inputs, o.findsTimesIn) {
-		return t, nil
+	if !userNamedColumns && !slices.ContainsFunc(inputs, options.findsTimesIn) {
+		return base, nil
 	}
 
 	// Read the files again, now only for their times.
-	o.Sharing = SharingNone
-	o.Milliseconds = true
-	o.timesOnly = true
-	timedTrace := &tasks.Derived{Head: t.Header(), Counts: *t.Report()}
-	rows, err := readTimes(inputs, o, &timedTrace.Counts)
+	options.Sharing = SharingNone
+	options.Milliseconds = true
+	options.timesOnly = true
+	timedTrace := &tasks.Derived{Head: base.Header(), Counts: *base.Report()}
+	rows, err := readTimes(inputs, options, &timedTrace.Counts)
 	if err != nil {
 		if userNamedColumns {
 			return nil, err
@@ -43,13 +43,13 @@ func WithTimes(t trace.Trace, inputs []*trace.Input, o Options) (trace.Trace, er
 
 		// The user did not ask for the times, and the trace works without them.
 		reason := strings.TrimSuffix(usererr.Of(err).OneLine(), ".")
-		addNote(t.Report(), &t.Report().Minor, "the measured times are not read: "+reason)
-		return t, nil
+		addNote(base.Report(), &base.Report().Minor, "the measured times are not read: "+reason)
+		return base, nil
 	}
 
 	severalFiles := len(inputs) > 1
 	timedTrace.Open = func() (trace.Source, error) {
-		source, err := t.Tasks()
+		source, err := base.Tasks()
 		if err != nil {
 			return nil, err
 		}

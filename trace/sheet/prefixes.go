@@ -81,11 +81,11 @@ type hitCounts struct {
 	numOngoingSessions               int        // sessions that began before the log
 }
 
-func newPromptBuilder(s sharingRules) *promptBuilder {
+func newPromptBuilder(rules sharingRules) *promptBuilder {
 	return &promptBuilder{
-		sharingRules:  s,
+		sharingRules:  rules,
 		openSessions:  map[uint64]*sessionHistory{},
-		commonContext: &callContext{inputTokens: s.sharedPrefixTokens, totalTokens: s.sharedPrefixTokens},
+		commonContext: &callContext{inputTokens: rules.sharedPrefixTokens, totalTokens: rules.sharedPrefixTokens},
 	}
 }
 
@@ -296,14 +296,14 @@ func (h *sessionHistory) hitSource(cached int32) *callContext {
 
 // contextToExtend returns the latest context with a shorter prompt, and the tokens of it that a prompt of
 // this length repeats: the output too if there is room for it.
-func (h *sessionHistory) contextToExtend(input int32) (*callContext, int32) {
+func (h *sessionHistory) contextToExtend(inputTokens int32) (*callContext, int32) {
 	if h == nil {
 		return nil, 0
 	}
-	switch c := latestMatching(h.recent, func(c *callContext) bool { return c.inputTokens < input }); {
+	switch c := latestMatching(h.recent, func(c *callContext) bool { return c.inputTokens < inputTokens }); {
 	case c == nil:
 		return nil, 0
-	case c.totalTokens <= input:
+	case c.totalTokens <= inputTokens:
 		return c, c.totalTokens
 	default:
 		return c, c.inputTokens

@@ -12,12 +12,12 @@ var pythonNamePattern = regexp.MustCompile(`^[A-Za-z_][\w.]*\(?`)
 // a map. Objects of other classes become null. Text that is no such repr stays invalid.
 func fromPython(text []byte) (json []byte) {
 	for pos := 0; pos < len(text); {
-		c := text[pos]
+		char := text[pos]
 		inNumber := pos > 0 && text[pos-1]-'0' <= 9
 		switch {
-		case c == '\'' || c == '"':
+		case char == '\'' || char == '"':
 			json, pos = appendPythonString(json, text, pos)
-		case c|0x20-'a' < 26 && !inNumber:
+		case char|0x20-'a' < 26 && !inNumber:
 			// A letter starts a name, unless it follows a digit, as in 1e5.
 			word := pythonNamePattern.Find(text[pos:])
 			pos += len(word)
@@ -34,7 +34,7 @@ func fromPython(text []byte) (json []byte) {
 				pos = endOfCall(text, pos)
 			}
 		default:
-			json = append(json, c)
+			json = append(json, char)
 			pos++
 		}
 	}

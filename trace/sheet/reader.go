@@ -58,7 +58,7 @@ type rowReader struct {
 	// isFirstPass is set for the reader that validates. Rows out of order are then read twice more.
 	isFirstPass bool
 
-	earliestDate, latestDate time.Duration // dates of the rows built so far
+	minDateOffset, maxDateOffset time.Duration // dates of the rows built so far
 
 	currentInput *trace.Input // input of the last row; saves two map lookups per row
 	file         *fileLayout
@@ -319,7 +319,7 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 	if f := r.format; f.crossFileCopies == nil && len(f.inputs) > 1 && !f.options.Plain && !f.keepIDs {
 		r.stats.exports.add(row)
 	}
-	r.earliestDate, r.latestDate = min(r.earliestDate, row.dateOffset), max(r.latestDate, row.dateOffset)
+	r.minDateOffset, r.maxDateOffset = min(r.minDateOffset, row.dateOffset), max(r.maxDateOffset, row.dateOffset)
 	if !r.format.isValidated {
 		r.stats.ticks.add(r.file, r.clockMs(row))
 	}

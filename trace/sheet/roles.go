@@ -62,12 +62,12 @@ var (
 
 // matchRole returns the rank of a column's key among the names of a role, or -1. For a
 // time it also returns the unit that the key states.
-func matchRole(r columnRole, key string) (rank int, unit *timeUnit) {
-	for rank, name := range roleNames[r] {
+func matchRole(role columnRole, key string) (rank int, unit *timeUnit) {
+	for rank, name := range roleNames[role] {
 		before, after, found := strings.Cut(key, name)
 		switch {
 		case !found:
-		case r != roleArrival:
+		case role != roleArrival:
 			if roleNamespace.MatchString(before) && (after == "" || after == "tokens" || after == "count") {
 				return rank, nil
 			}
@@ -83,8 +83,8 @@ func matchRole(r columnRole, key string) (rank int, unit *timeUnit) {
 }
 
 func isRoleKey(key string) bool {
-	for r := range numRoles {
-		if rank, _ := matchRole(r, key); rank >= 0 {
+	for role := range numRoles {
+		if rank, _ := matchRole(role, key); rank >= 0 {
 			return true
 		}
 	}

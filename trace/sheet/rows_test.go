@@ -233,7 +233,7 @@ func TestLendersAreAUniformSampleOfLimitedSize(t *testing.T) {
 	}
 	early := len(slices.DeleteFunc(slices.Clone(r.counts), func(s tokenCounts) bool { return s.input > 0 }))
 	expect.Same(t, "size, and a quarter from the first quarter", fmt.Sprint(len(r.counts), math.Round(20*float64(early)/reservoirSize)), fmt.Sprint(reservoirSize, 5))
-	l := newLenders()
+	l := newLenderPool()
 	for i := range maxPeerGroups + 5 {
 		l.add(&logRow{class: fmt.Sprint(i)}, false)
 	}

@@ -29,18 +29,18 @@ func Open(inputs []*trace.Input) (trace.Trace, error) { return OpenWith(inputs, 
 
 // OpenWith is [Open] with options.
 func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	f, err := newFormat(inputs, o)
+	format, err := newFormat(inputs, o)
 	if err != nil {
 		return nil, err
 	}
 
-	if f.ambiguousDateFile == nil || f.dateOrder != table.UnknownOrder {
-		return f.open(f.dateOrder)
+	if format.ambiguousDateFile == nil || format.dateOrder != table.UnknownOrder {
+		return format.open(format.dateOrder)
 	}
 
 	// A later row may rule one order out. Within one day the order does not matter.
-	byDay, dayErr := f.open(table.DayFirst)
-	byMonth, monthErr := f.open(table.MonthFirst)
+	byDay, dayErr := format.open(table.DayFirst)
+	byMonth, monthErr := format.open(table.MonthFirst)
 	switch {
 	case dayErr != nil:
 		return byMonth, monthErr
@@ -49,8 +49,8 @@ func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	}
 
 	message := usererr.New("%s has dates like %q, and no row shows whether the day or the month comes first",
-		usererr.This, f.ambiguousDateFile.firstTimeText).Remedy("Write the dates like 2024-03-01.")
-	return nil, f.ambiguousDateFile.timeColumnError("dates like 2024-03-01", message)
+		usererr.This, format.ambiguousDateFile.firstTimeText).Remedy("Write the dates like 2024-03-01.")
+	return nil, format.ambiguousDateFile.timeColumnError("dates like 2024-03-01", message)
 }
 
 // fileLayout is the layout detected from the start of a file.
@@ -328,13 +328,13 @@ func (f *logFormat) NewReader() trace.RowReader[logRow] {
 		f.hasFirstReader = true
 	}
 	return &rowReader{
-		format:      f,
-		isFirstPass: isFirstPass,
-		latestDate:  math.MinInt64,
-		sumsByFile:  map[*trace.Input]*fileSums{},
-		seenIDs:     map[uint64]bool{},
-		stats:       newLogStats(),
-		rowSplitter: rowSplitter{discoversFields: !f.isValidated},
-		borrowState: borrowState{map[uint64]int32{}, map[*reservoir]int{}},
+		format:        f,
+		isFirstPass:   isFirstPass,
+		maxDateOffset: math.MinInt64,
+		sumsByFile:    map[*trace.Input]*fileSums{},
+		seenIDs:       map[uint64]bool{},
+		stats:         newLogStats(),
+		rowSplitter:   rowSplitter{discoversFields: !f.isValidated},
+		borrowState:   borrowState{map[uint64]int32{}, map[*reservoir]int{}},
 	}
 }

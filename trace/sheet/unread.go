@@ -16,11 +16,11 @@ import (
 // suspectColumn is an unread column whose name suggests that it would change a result.
 type suspectColumn struct {
 	column int
-	look   readerkit.FieldKind
+	kind   readerkit.FieldKind
 }
 
-// meaningByLook holds the meaning that a column of each look would have.
-var meaningByLook = map[readerkit.FieldKind]columnMeaning{
+// meaningByFieldKind holds the meaning that a column of each look would have.
+var meaningByFieldKind = map[readerkit.FieldKind]columnMeaning{
 	readerkit.LikeCached: colCacheRead, readerkit.LikeReasoning: colReasoning,
 	readerkit.LikeModel: colModel, readerkit.LikeSession: colSession,
 }
@@ -37,22 +37,22 @@ func (c *columnSet) isPromising(name string) bool {
 
 // watchIfSuspect makes validation watch the values of an unread column, if its name gives a reason.
 func (c *columnSet) watchIfSuspect(column int) {
-	look, key := readerkit.GuessFieldKind(c.Names[column]), c.Keys[column]
-	m, hasMeaning := meaningByLook[look]
+	kind, key := readerkit.GuessFieldKind(c.Names[column]), c.Keys[column]
+	m, hasMeaning := meaningByFieldKind[kind]
 	sharingChosen := c.options.Sharing != "" && (m == colSession || m == colCacheRead)
 	_, rank := meaningOf(key)
 
 	switch {
-	case look == readerkit.LikeNothing || c.options.Plain || c.resultIDColumn >= 0: // a per_request.csv has counts of its run
-	case look.ChangesWork():
-		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, look})
-	case look == readerkit.LikeParts && (c.hasMeaning(colCacheRead) || c.options.Sharing != ""):
+	case kind == readerkit.LikeNothing || c.options.Plain || c.resultIDColumn >= 0: // a per_request.csv has counts of its run
+	case kind.ChangesWork():
+		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, kind})
+	case kind == readerkit.LikeParts && (c.hasMeaning(colCacheRead) || c.options.Sharing != ""):
 	case hasMeaning && (c.hasMeaning(m) || c.isUserNamed(meaningSettingKeys[m]) || sharingChosen):
 	case c.origins[column] == inPath && !hasMeaning:
 	case matchesKey(c.exporter.misleadingKeys, key) || matchesKey(c.exporter.redundantKeys, key):
-	case rank >= 0 || isRoleKey(key) || (look == readerkit.LikeTokens && c.isCopy(column)): // it is read, or another column is in its place
+	case rank >= 0 || isRoleKey(key) || (kind == readerkit.LikeTokens && c.isCopy(column)): // it is read, or another column is in its place
 	default:
-		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, look})
+		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, kind})
 	}
 }
 
@@ -68,16 +68,16 @@ func (c *columnSet) isCopy(column int) bool {
 // inspectUnreadCells looks at the unread cells of a row, during validation.
 func (c *columnSet) inspectUnreadCells(cells []string) {
 	for _, s := range c.suspectColumns {
-		if !c.confirmedSuspects[s.column] && s.look.Fits(cells[s.column]) {
+		if !c.confirmedSuspects[s.column] && s.kind.Fits(cells[s.column]) {
 			c.confirmedSuspects[s.column] = true
 		}
 	}
 
-	for _, r := range []columnRole{roleInput, roleOutput} {
-		if candidates := c.byRole[r]; len(candidates) > 1 &&
-			!c.candidatesDisagree[r] &&
+	for _, role := range []columnRole{roleInput, roleOutput} {
+		if candidates := c.byRole[role]; len(candidates) > 1 &&
+			!c.candidatesDisagree[role] &&
 			!slices.Contains(nullSpellings, cells[candidates[1]]) {
-			c.candidatesDisagree[r] = cells[candidates[0]] != cells[candidates[1]]
+			c.candidatesDisagree[role] = cells[candidates[0]] != cells[candidates[1]]
 		}
 	}
 }
@@ -134,15 +134,15 @@ func (f *fileLayout) warnOfUnreadColumns(report *trace.Report) {
 		if !f.confirmedSuspects[s.column] {
 			continue
 		}
-		if warning := fmt.Sprintf("%s looks like %v", f.Names[s.column], s.look); s.look.ChangesWork() {
+		if warning := fmt.Sprintf("%s looks like %v", f.Names[s.column], s.kind); s.kind.ChangesWork() {
 			workWarnings = append(workWarnings, warning)
 		} else {
 			warnings = append(warnings, warning)
 		}
-		if m, ok := meaningByLook[s.look]; ok && !proposed[s.look] {
+		if m, ok := meaningByFieldKind[s.kind]; ok && !proposed[s.kind] {
 			flags = append(flags, flagFor(meaningSettingKeys[m], f.Names[s.column]))
 		}
-		proposed[s.look] = true
+		proposed[s.kind] = true
 	}
 
 	if workWarnings != nil {

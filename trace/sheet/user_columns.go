@@ -43,34 +43,34 @@ const NoColumn = "none"
 // columnSetting is a key of [Columns] with its value.
 type columnSetting struct{ key, name string }
 
-func (n Columns) settings() []columnSetting {
+func (c Columns) settings() []columnSetting {
 	return []columnSetting{
-		{"time", n.Time},
-		{"date", n.Date},
-		{"input", n.Input},
-		{"output", n.Output},
-		{"cached", n.Cached},
-		{"cache_write", n.CacheWrite},
-		{"reasoning", n.Reasoning},
-		{"total", n.Total},
-		{"session", n.Session},
-		{"model", n.Model},
-		{"id", n.ID},
-		{"parent", n.Parent},
-		{"cache_hit", n.CacheHit},
-		{"warmup", n.WarmUp},
-		{"requests", n.Requests},
-		{"ttft", n.TTFT},
-		{"latency", n.Latency},
-		{"instance", n.Instance},
-		{"priority", n.Priority},
+		{"time", c.Time},
+		{"date", c.Date},
+		{"input", c.Input},
+		{"output", c.Output},
+		{"cached", c.Cached},
+		{"cache_write", c.CacheWrite},
+		{"reasoning", c.Reasoning},
+		{"total", c.Total},
+		{"session", c.Session},
+		{"model", c.Model},
+		{"id", c.ID},
+		{"parent", c.Parent},
+		{"cache_hit", c.CacheHit},
+		{"warmup", c.WarmUp},
+		{"requests", c.Requests},
+		{"ttft", c.TTFT},
+		{"latency", c.Latency},
+		{"instance", c.Instance},
+		{"priority", c.Priority},
 	}
 }
 
 // String returns the names as they are typed, such as "input=it output=ot".
-func (n Columns) String() string {
+func (c Columns) String() string {
 	var pairs []string
-	for _, s := range n.settings() {
+	for _, s := range c.settings() {
 		if s.name != "" {
 			pairs = append(pairs, s.key+"="+s.name)
 		}
@@ -79,8 +79,8 @@ func (n Columns) String() string {
 }
 
 // Keys lists the things that can be named.
-func (n Columns) Keys() (keys []string) {
-	for _, s := range n.settings() {
+func (c Columns) Keys() (keys []string) {
+	for _, s := range c.settings() {
 		keys = append(keys, s.key)
 	}
 	return keys
@@ -226,21 +226,21 @@ var notTokensPattern = regexp.MustCompile(
 func (c *columnSet) suggestFlags(head []byte) string {
 	values := c.firstValues(head)
 	var flags []string
-	for r := range numRoles {
-		if c.hasRole(r) && c.origins[c.roleColumn(r)] != notYetSeen {
+	for role := range numRoles {
+		if c.hasRole(role) && c.origins[c.roleColumn(role)] != notYetSeen {
 			continue
 		}
 
 		name := "FIELD"
-		if i := c.guessColumn(r, values); i >= 0 {
+		if i := c.guessColumn(role, values); i >= 0 {
 			name = c.Names[i]
 			values[i] = ""
 		}
-		isOptional := r == roleArrival && name == "FIELD" && !(c.hasRole(roleInput) && c.hasRole(roleOutput))
+		isOptional := role == roleArrival && name == "FIELD" && !(c.hasRole(roleInput) && c.hasRole(roleOutput))
 		if isOptional {
 			continue
 		}
-		flags = append(flags, flagFor(roleSettingKeys[r], name))
+		flags = append(flags, flagFor(roleSettingKeys[role], name))
 	}
 	return strings.Join(flags, " ")
 }
@@ -257,7 +257,7 @@ func flagFor(settingKey, name string) string {
 }
 
 // guessColumn returns the likeliest column of a role, or -1. values holds a value of each column.
-func (c *columnSet) guessColumn(r columnRole, values []string) int {
+func (c *columnSet) guessColumn(role columnRole, values []string) int {
 	best, bestScore := -1, 0
 	for i, name := range c.Names {
 		words := strings.Join(readerkit.SplitWords(name), " ")
@@ -266,12 +266,12 @@ func (c *columnSet) guessColumn(r columnRole, values []string) int {
 		_, isDate := table.Date(values[i], table.DayFirst)
 
 		score := 0
-		switch nameFits := roleHintPatterns[r].MatchString(words); {
-		case r == roleArrival && isDate:
+		switch nameFits := roleHintPatterns[role].MatchString(words); {
+		case role == roleArrival && isDate:
 			score = 2
-		case r == roleArrival && isNumber && nameFits && !isMeasure(c.Keys[i]):
+		case role == roleArrival && isNumber && nameFits && !isMeasure(c.Keys[i]):
 			score = 1
-		case r != roleArrival && isInteger && nameFits && !notTokensPattern.MatchString(words):
+		case role != roleArrival && isInteger && nameFits && !notTokensPattern.MatchString(words):
 			score = 1 + strings.Count(words, "tok")
 		}
 
@@ -342,9 +342,9 @@ func Unknown(head []byte) (names, lacking []string) {
 		return nil, nil
 	}
 
-	for r := range numRoles {
-		if !c.hasRole(r) || c.origins[c.roleColumn(r)] == notYetSeen {
-			lacking = append(lacking, roleSettingKeys[r])
+	for role := range numRoles {
+		if !c.hasRole(role) || c.origins[c.roleColumn(role)] == notYetSeen {
+			lacking = append(lacking, roleSettingKeys[role])
 		}
 	}
 

@@ -67,42 +67,42 @@ func (c *agentCounter) addPrompt(n *trace.Node, reused int32) {
 }
 
 // addSessions counts the sessions of a task and how they start each other.
-func (c *agentCounter) addSessions(t *trace.Task) {
+func (c *agentCounter) addSessions(task *trace.Task) {
 	sessions, depth := map[string]sessionState{}, 0
-	spawned, continued := make([]int, len(t.Nodes)), make([]int, len(t.Nodes))
-	for i := range t.Nodes {
-		n := &t.Nodes[i]
-		if n.Kind != trace.LLM {
+	spawned, continued := make([]int, len(task.Nodes)), make([]int, len(task.Nodes))
+	for i := range task.Nodes {
+		node := &task.Nodes[i]
+		if node.Kind != trace.LLM {
 			continue
 		}
 
 		// A session whose first call has a parent is a sub-agent of the parent's session.
-		s, known := sessions[n.Session]
-		switch parent := parentCall(t, n); {
+		session, known := sessions[node.Session]
+		switch parent := parentCall(task, node); {
 		case parent < 0:
 		case !known:
-			s.depth = sessions[t.Nodes[parent].Session].depth + 1
+			session.depth = sessions[task.Nodes[parent].Session].depth + 1
 			spawned[parent]++
 			c.SubAgents++
-		case t.Nodes[parent].Session == n.Session:
-			s.lastInputTokens = t.Nodes[parent].InputTokens
+		case task.Nodes[parent].Session == node.Session:
+			session.lastInputTokens = task.Nodes[parent].InputTokens
 			continued[parent]++
 		}
 
 		if known {
-			c.growth.add(float64(n.InputTokens - s.lastInputTokens))
+			c.growth.add(float64(node.InputTokens - session.lastInputTokens))
 		}
-		sessions[n.Session], depth = sessionState{s.numCalls + 1, s.depth, n.InputTokens},
-			max(depth, s.depth)
+		sessions[node.Session], depth = sessionState{session.numCalls + 1, session.depth, node.InputTokens},
+			max(depth, session.depth)
 	}
 
 	// A call's successors in its own session count as branches only if there are several.
-	for i, n := range spawned {
+	for i, fanOut := range spawned {
 		if continued[i] > 1 {
-			n += continued[i]
+			fanOut += continued[i]
 		}
-		if n > 0 {
-			c.fanOut.add(float64(n))
+		if fanOut > 0 {
+			c.fanOut.add(float64(fanOut))
 		}
 	}
 
@@ -125,10 +125,10 @@ func parentCall(t *trace.Task, n *trace.Node) int32 {
 }
 
 // addDurations counts the durations in a task.
-func (c *agentCounter) addDurations(t *trace.Task) {
+func (c *agentCounter) addDurations(task *trace.Task) {
 	serialMs := 0.0
-	for i := range t.Nodes {
-		n := &t.Nodes[i]
+	for i := range task.Nodes {
+		n := &task.Nodes[i]
 		ms, known := tasks.Duration(n)
 		serialMs += ms
 		if !known {
@@ -143,9 +143,9 @@ func (c *agentCounter) addDurations(t *trace.Task) {
 	}
 
 	c.serialMs.add(serialMs)
-	c.criticalPathMs.add(scheduleEndMs(tasks.Schedule(t, false)))
-	if endMs := t.ReleaseMs + scheduleEndMs(tasks.Schedule(t, true)); endMs > t.ReleaseMs {
-		c.flightEvents = append(c.flightEvents, flightEvent{t.ReleaseMs, 1}, flightEvent{endMs, -1})
+	c.criticalPathMs.add(scheduleEndMs(tasks.Schedule(task, false)))
+	if endMs := task.ReleaseMs + scheduleEndMs(tasks.Schedule(task, true)); endMs > task.ReleaseMs {
+		c.flightEvents = append(c.flightEvents, flightEvent{task.ReleaseMs, 1}, flightEvent{endMs, -1})
 	}
 }
 

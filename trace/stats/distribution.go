@@ -70,36 +70,36 @@ func (s *sampleSet) sortedValues() []float64 {
 
 // distribution sorts and summarises the values. It returns nil if there are none.
 func (s *sampleSet) distribution() *Distribution {
-	v := s.sortedValues()
-	if len(v) == 0 {
+	sorted := s.sortedValues()
+	if len(sorted) == 0 {
 		return nil
 	}
 
-	mean := lists.Sum(v) / float64(len(v))
+	mean := lists.Sum(sorted) / float64(len(sorted))
 	squares := 0.0
-	for _, x := range v {
+	for _, x := range sorted {
 		squares += float64((x - mean) * (x - mean))
 	}
 
 	return &Distribution{
-		Count:   len(v),
+		Count:   len(sorted),
 		Mean:    mean,
-		Std:     math.Sqrt(squares / float64(len(v))),
-		Min:     v[0],
-		P25:     percentile(v, 25),
-		Median:  percentile(v, 50),
-		P75:     percentile(v, 75),
-		P90:     percentile(v, 90),
-		P95:     percentile(v, 95),
-		P99:     percentile(v, 99),
-		Max:     v[len(v)-1],
-		Buckets: buckets(v),
+		Std:     math.Sqrt(squares / float64(len(sorted))),
+		Min:     sorted[0],
+		P25:     percentile(sorted, 25),
+		Median:  percentile(sorted, 50),
+		P75:     percentile(sorted, 75),
+		P90:     percentile(sorted, 90),
+		P95:     percentile(sorted, 95),
+		P99:     percentile(sorted, 99),
+		Max:     sorted[len(sorted)-1],
+		Buckets: buckets(sorted),
 	}
 }
 
 // percentile returns percentile p of sorted values.
-func percentile(v []float64, p float64) float64 {
-	return v[int(math.Round(float64(len(v)-1)*p/100))]
+func percentile(sorted []float64, p float64) float64 {
+	return sorted[int(math.Round(float64(len(sorted)-1)*p/100))]
 }
 
 // buckets returns a histogram of sorted values with edges 0, 1, 2, 5, 10, 20, 50, …. It omits empty

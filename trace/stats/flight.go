@@ -31,21 +31,21 @@ func inFlight(events []flightEvent) *InFlight {
 		return cmp.Or(cmp.Compare(a.ms, b.ms), a.change-b.change)
 	})
 	span := events[len(events)-1].ms - events[0].ms
-	f := &InFlight{FromMs: events[0].ms, WindowMs: windowLengthMs(span)}
-	f.Windows = make([]float64, int(math.Ceil(span/f.WindowMs)))
+	flight := &InFlight{FromMs: events[0].ms, WindowMs: windowLengthMs(span)}
+	flight.Windows = make([]float64, int(math.Ceil(span/flight.WindowMs)))
 
 	running := 0
 	for i, e := range events[:len(events)-1] {
 		running += e.change
-		if running > f.Peak {
-			f.Peak, f.PeakAtMs = running, e.ms
+		if running > flight.Peak {
+			flight.Peak, flight.PeakAtMs = running, e.ms
 		}
 
-		from, to := e.ms-f.FromMs, events[i+1].ms-f.FromMs
-		f.Mean += float64(running) * (to - from) / span
-		for w := int(from / f.WindowMs); from < to && float64(w) < to/f.WindowMs; w++ {
-			f.Windows[w] = max(f.Windows[w], float64(running))
+		from, to := e.ms-flight.FromMs, events[i+1].ms-flight.FromMs
+		flight.Mean += float64(running) * (to - from) / span
+		for w := int(from / flight.WindowMs); from < to && float64(w) < to/flight.WindowMs; w++ {
+			flight.Windows[w] = max(flight.Windows[w], float64(running))
 		}
 	}
-	return f
+	return flight
 }

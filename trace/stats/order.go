@@ -44,22 +44,22 @@ func (p queuedPrompt) Before(b queuedPrompt) bool {
 const assumedTPOTMs = 20
 
 // addPrompts counts the prompts of a task, or queues them.
-func (c *collector) addPrompts(t *trace.Task) {
-	if c.sharing.Order == ByTask || math.IsNaN(t.ReleaseMs) {
-		for i, blockHashes := range c.blockHasher.Of(t) {
-			c.addPrompt(t, &t.Nodes[i], blockHashes)
+func (c *collector) addPrompts(task *trace.Task) {
+	if c.sharing.Order == ByTask || math.IsNaN(task.ReleaseMs) {
+		for i, blockHashes := range c.blockHasher.Of(task) {
+			c.addPrompt(task, &task.Nodes[i], blockHashes)
 		}
 		return
 	}
 
 	// Tasks come in order of release, so the prompts that start before this release are all queued.
-	c.flushPromptsBefore(t.ReleaseMs)
-	for i, due := range tasks.ScheduleAt(t, true, assumedTPOTMs) {
+	c.flushPromptsBefore(task.ReleaseMs)
+	for i, due := range tasks.ScheduleAt(task, true, assumedTPOTMs) {
 		p := queuedPrompt{
-			t.ReleaseMs + due.StartMs,
-			t,
-			&t.Nodes[i],
-			c.Calls + c.Tools + c.Waits - len(t.Nodes) + i,
+			task.ReleaseMs + due.StartMs,
+			task,
+			&task.Nodes[i],
+			c.Calls + c.Tools + c.Waits - len(task.Nodes) + i,
 		}
 		if r := tasks.Recorded(p.node); r != nil && r.StartMs >= 0 {
 			p.startMs = r.StartMs

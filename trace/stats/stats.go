@@ -49,17 +49,17 @@ type Edges struct {
 	Inferred   int `json:"inferred,omitempty"`
 }
 
-func (c *Edges) add(e trace.Edge) {
-	switch e.Trigger {
+func (e *Edges) add(edge trace.Edge) {
+	switch edge.Trigger {
 	case trace.Completion:
-		c.Completion++
+		e.Completion++
 	case trace.Dispatch:
-		c.Dispatch++
+		e.Dispatch++
 	case trace.Output:
-		c.Output++
+		e.Output++
 	}
-	if e.Inferred {
-		c.Inferred++
+	if edge.Inferred {
+		e.Inferred++
 	}
 }
 
@@ -77,21 +77,21 @@ type Options struct {
 var DefaultCacheBlocks = []int{1_000, 10_000, 30_000, 50_000, 100_000}
 
 // Of computes the statistics of a trace in one pass.
-func Of(t trace.Trace, o Options) (*Stats, error) {
+func Of(t trace.Trace, options Options) (*Stats, error) {
 	src, err := t.Tasks()
 	if err != nil {
 		return nil, err
 	}
 	defer src.Close()
 
-	if o.CacheBlocks == nil {
-		o.CacheBlocks = DefaultCacheBlocks
+	if options.CacheBlocks == nil {
+		options.CacheBlocks = DefaultCacheBlocks
 	}
-	if o.BlockSize == 0 {
-		o.BlockSize = 16
+	if options.BlockSize == 0 {
+		options.BlockSize = 16
 	}
 	if size := t.Header().BlockSize; size > 0 {
-		o.BlockSize = size
+		options.BlockSize = size
 	}
 
 	c := collector{
@@ -99,10 +99,10 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 		lastMs:   math.NaN(),
 		textOnly: t.Header().TextOnly,
 	}
-	c.blockHasher.Size = o.BlockSize
-	c.sharing.BlockSize = o.BlockSize
+	c.blockHasher.Size = options.BlockSize
+	c.sharing.BlockSize = options.BlockSize
 	c.sharing.slopeChanges = map[int]int{}
-	c.sharing.Order = cmp.Or(o.Order, defaultOrder(t.Header()))
+	c.sharing.Order = cmp.Or(options.Order, defaultOrder(t.Header()))
 	if !t.Report().Independent {
 		c.agents = &agentCounter{toolMsByName: map[string]*sampleSet{}}
 	}
@@ -110,7 +110,7 @@ func Of(t trace.Trace, o Options) (*Stats, error) {
 	for {
 		task, err := src.Next()
 		if err == io.EOF {
-			return c.result(o), nil
+			return c.result(options), nil
 		}
 		if err != nil {
 			return nil, err
@@ -134,67 +134,67 @@ type collector struct {
 }
 
 // addTask counts one task.
-func (c *collector) addTask(t *trace.Task) {
+func (c *collector) addTask(task *trace.Task) {
 	c.Tasks++
-	if math.IsNaN(t.ReleaseMs) {
+	if math.IsNaN(task.ReleaseMs) {
 		c.Untimed++
 	} else {
 		if !math.IsNaN(c.lastMs) {
-			c.gaps.add(t.ReleaseMs - c.lastMs)
+			c.gaps.add(task.ReleaseMs - c.lastMs)
 		}
-		c.lastMs = t.ReleaseMs
-		c.rate.add(t.ReleaseMs)
+		c.lastMs = task.ReleaseMs
+		c.rate.add(task.ReleaseMs)
 	}
 
-	for i := range t.Nodes {
-		c.addNode(t, &t.Nodes[i])
+	for i := range task.Nodes {
+		c.addNode(task, &task.Nodes[i])
 	}
-	c.turns.add(float64(t.Calls()))
-	c.addPrompts(t)
+	c.turns.add(float64(task.Calls()))
+	c.addPrompts(task)
 
 	if c.agents != nil {
-		c.agents.addSessions(t)
-		c.agents.addDurations(t)
+		c.agents.addSessions(task)
+		c.agents.addDurations(task)
 	}
 	if c.textOnly {
-		c.Characters += countCharacters(t)
+		c.Characters += countCharacters(task)
 	}
 }
 
 // addNode counts one node.
-func (c *collector) addNode(t *trace.Task, n *trace.Node) {
-	for _, e := range n.After {
+func (c *collector) addNode(task *trace.Task, node *trace.Node) {
+	for _, e := range node.After {
 		c.Edges.add(e)
 	}
 
-	switch n.Kind {
+	switch node.Kind {
 	case trace.Tool:
 		c.Tools++
-		c.tool.add(n.DurationMs)
+		c.tool.add(node.DurationMs)
 	case trace.Think:
 		c.Waits++
-		c.wait.add(n.DurationMs)
+		c.wait.add(node.DurationMs)
 	case trace.LLM:
 		c.Calls++
-		c.InputTokens += int64(n.InputTokens)
-		c.OutputTokens += int64(n.OutputTokens)
-		c.input.add(float64(n.InputTokens))
-		c.output.add(float64(n.OutputTokens))
+		c.InputTokens += int64(node.InputTokens)
+		c.OutputTokens += int64(node.OutputTokens)
+		c.input.add(float64(node.InputTokens))
+		c.output.add(float64(node.OutputTokens))
 
-		for _, e := range n.After {
-			if e.Trigger == trace.Completion && t.Nodes[e.From].Kind == trace.LLM {
+		for _, e := range node.After {
+			if e.Trigger == trace.Completion && task.Nodes[e.From].Kind == trace.LLM {
 				c.pauses.add(e.DelayMs)
 			}
 		}
 
-		images, imageTokens := n.Images()
+		images, imageTokens := node.Images()
 		if images > 0 {
 			c.images.add(float64(images))
 		}
 		if imageTokens > 0 {
 			c.imageTokens.add(float64(imageTokens))
 		}
-		c.KeptTokens += int64(n.Keep)
+		c.KeptTokens += int64(node.Keep)
 	}
 }
 

@@ -55,33 +55,33 @@ func calibratedPresets() (names []string) {
 func (c *scopeCell) clampsAtOne(group int) bool { return c.Floors[group] == 1 }
 
 // findBounds lists each distinct factor once.
-func (p *jointFit) findBounds() {
-	p.bounds = nil
+func (f *jointFit) findBounds() {
+	f.bounds = nil
 	indexByKey := map[string]int{}
 	var key []byte
-	for c := range p.Cells {
-		for g, floor := range p.Cells[c].Floors {
-			if p.Cells[c].clampsAtOne(g) {
+	for c := range f.Cells {
+		for g, floor := range f.Cells[c].Floors {
+			if f.Cells[c].clampsAtOne(g) {
 				continue
 			}
 
 			// Cells in which the same unknowns scale a group have the same factor, and so share one bound.
-			ceiling := cmp.Or(p.Cells[c].Ceilings[g], math.Inf(1))
+			ceiling := cmp.Or(f.Cells[c].Ceilings[g], math.Inf(1))
 			key = append(key[:0], byte(g))
-			for _, i := range p.cellUnknowns[c] {
-				if p.unknowns[i].group == g {
+			for _, i := range f.cellUnknowns[c] {
+				if f.unknowns[i].group == g {
 					key = append(key, byte(i), byte(i>>8))
 				}
 			}
 
 			if i, ok := indexByKey[string(key)]; ok {
-				p.bounds[i].floor, p.bounds[i].ceiling =
-					max(p.bounds[i].floor, floor),
-					min(p.bounds[i].ceiling, ceiling)
+				f.bounds[i].floor, f.bounds[i].ceiling =
+					max(f.bounds[i].floor, floor),
+					min(f.bounds[i].ceiling, ceiling)
 			} else {
-				indexByKey[string(key)], p.bounds =
-					len(p.bounds),
-					append(p.bounds, factorBound{c, g, floor, ceiling})
+				indexByKey[string(key)], f.bounds =
+					len(f.bounds),
+					append(f.bounds, factorBound{c, g, floor, ceiling})
 			}
 		}
 	}
@@ -94,16 +94,16 @@ const barrierHeight, barrierWidth = 3, 0.01
 
 // addBarrier adds the quadratic approximation of the barrier at a floor (sign 1) or a ceiling (sign -1).
 // Beyond the limit it continues as a parabola.
-func (p *jointFit) addBarrier(e *normalEquations, b *factorBound, limit, sign float64) {
+func (f *jointFit) addBarrier(e *normalEquations, b *factorBound, limit, sign float64) {
 	// Far inside the limit, the barrier is negligible.
-	if !(sign*math.Log(p.factors[b.cell][b.group]/limit) < 10*barrierWidth) {
+	if !(sign*math.Log(f.factors[b.cell][b.group]/limit) < 10*barrierWidth) {
 		return
 	}
 
 	// With this single part, lnTime returns sign × ln(factor / limit), which is positive inside the limit.
 	alone := groupTimes{Cell: b.cell}
 	alone.Parts[b.group] = 1 / limit
-	inside, slopes := p.lnTime(&alone, sign)
+	inside, slopes := f.lnTime(&alone, sign)
 	e.add(
 		min(inside, 0)-barrierWidth,
 		barrierHeight*math.Exp(-max(inside, 0)/barrierWidth)/(barrierWidth*barrierWidth),

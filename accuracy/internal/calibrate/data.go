@@ -132,12 +132,12 @@ const maxClients = 1500
 
 // driftedCases returns the cases whose prediction by a fit is far from their last simulation. Runs at
 // saturation keep their order of passes under any calibration.
-func (d *fitData) driftedCases(cases []*accuracy.Case, p *jointFit) []*accuracy.Case {
+func (d *fitData) driftedCases(cases []*accuracy.Case, fit *jointFit) []*accuracy.Case {
 	isFarByID := map[string]bool{}
 	for i := range d.Samples {
 		s := &d.Samples[i]
 		isFarByID[d.Rows[s.Row].ID] = s.Sigma > 0 &&
-			math.Abs(math.Log(p.predictMs(s, true)/s.SimulatedMs)) > maxLnDrift
+			math.Abs(math.Log(fit.predictMs(s, true)/s.SimulatedMs)) > maxLnDrift
 	}
 
 	return slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool {
@@ -147,13 +147,13 @@ func (d *fitData) driftedCases(cases []*accuracy.Case, p *jointFit) []*accuracy.
 }
 
 // addSample adds the sample of a row.
-func (d *fitData) addSample(row int, o *accuracy.Outcome) {
-	split, metric := o.Split, d.Rows[row].Figure
+func (d *fitData) addSample(row int, outcome *accuracy.Outcome) {
+	split, metric := outcome.Split, d.Rows[row].Figure
 	sample := timeSample{
-		Row: row, Value: o.Value.Value,
+		Row: row, Value: outcome.Value.Value,
 		SimulatedMs: split.FrontMs + split.OtherMs + split.PassMs, OtherMs: split.OtherMs, PassMs: split.PassMs,
 	}
-	sample.Ms = sample.SimulatedMs / o.Slower()
+	sample.Ms = sample.SimulatedMs / outcome.Slower()
 
 	// Each pool's parts lose their calibration, and are scaled so that they sum to 1 under the simulated factors.
 	for _, pool := range split.Pools {
@@ -161,7 +161,7 @@ func (d *fitData) addSample(row int, o *accuracy.Outcome) {
 		for g := range parts {
 			parts[g] /= pool.Parts.Ms() * pool.Setup.Factors[g]
 		}
-		scope.Source = o.Case.Origin()
+		scope.Source = outcome.Case.Origin()
 		sample.Pools, sample.Powers =
 			append(sample.Pools, d.assignToCell(pool.Setup, scope, parts[:])),
 			append(sample.Powers, pool.Power)
@@ -172,21 +172,21 @@ func (d *fitData) addSample(row int, o *accuracy.Outcome) {
 	}
 
 	if metric != "" {
-		d.Measured = append(d.Measured, o.Deployments...)
+		d.Measured = append(d.Measured, outcome.Deployments...)
 	}
 	// Loads in stages test routers and caches, for which the runs have only stand-ins.
-	if o.Value.Stage == "" && d.Rows[row].Traits&calibration.Offload == 0 {
+	if outcome.Value.Stage == "" && d.Rows[row].Traits&calibration.Offload == 0 {
 		sample.Sigma = sigmaByMetric[metric] * max(1, slices.Max(sample.Powers))
 	}
-	if o.Case.Trust == "C" {
+	if outcome.Case.Trust == "C" {
 		sample.Sigma *= 3
 	}
 	d.Samples = append(d.Samples, sample)
 }
 
 // loadCache reads the simulations from a cache file, if it exists.
-func (d *fitData) loadCache(cache string) error {
-	text, err := os.ReadFile(cache)
+func (d *fitData) loadCache(path string) error {
+	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -194,10 +194,10 @@ func (d *fitData) loadCache(cache string) error {
 }
 
 // saveCache writes the simulations to a cache file, unless it is "".
-func (d *fitData) saveCache(cache string) error {
+func (d *fitData) saveCache(path string) error {
 	var text bytes.Buffer
-	if err := gob.NewEncoder(&text).Encode(d); err != nil || cache == "" {
+	if err := gob.NewEncoder(&text).Encode(d); err != nil || path == "" {
 		return err
 	}
-	return os.WriteFile(cache, text.Bytes(), 0o666)
+	return os.WriteFile(path, text.Bytes(), 0o666)
 }

@@ -51,14 +51,14 @@ func (e *normalEquations) add(residual, weight float64, slopes ...cellSlopes) {
 }
 
 // lnTime returns power × ln(time) and its derivatives.
-func (p *jointFit) lnTime(t *groupTimes, power float64) (float64, cellSlopes) {
+func (f *jointFit) lnTime(t *groupTimes, power float64) (float64, cellSlopes) {
 	s, ms := cellSlopes{cell: t.Cell}, 0.0
-	for g, f := range &p.factors[t.Cell] {
-		if f < 1 && p.Cells[t.Cell].clampsAtOne(g) {
+	for g, factor := range &f.factors[t.Cell] {
+		if factor < 1 && f.Cells[t.Cell].clampsAtOne(g) {
 			ms += t.Parts[g]
 			continue
 		}
-		s.byGroup[g] = f * t.Parts[g]
+		s.byGroup[g] = factor * t.Parts[g]
 		ms += s.byGroup[g]
 	}
 
@@ -69,15 +69,15 @@ func (p *jointFit) lnTime(t *groupTimes, power float64) (float64, cellSlopes) {
 }
 
 // lnSample returns ln(predicted time) and its derivatives.
-func (p *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
+func (f *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
 	passMs, slopes := s.PassMs, make([]cellSlopes, len(s.Pools))
 	for i := range s.Pools {
 		var ln float64
-		ln, slopes[i] = p.lnTime(&s.Pools[i], s.Powers[i])
+		ln, slopes[i] = f.lnTime(&s.Pools[i], s.Powers[i])
 		passMs *= math.Exp(ln)
 	}
 
-	frontMs := p.factors[s.Front.Cell][numGroups-1] * s.Front.Parts[numGroups-1]
+	frontMs := f.factors[s.Front.Cell][numGroups-1] * s.Front.Parts[numGroups-1]
 	ms := passMs + frontMs + s.OtherMs
 	for i := range slopes {
 		for g := range numGroups {
@@ -89,64 +89,64 @@ func (p *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
 }
 
 // linearise makes the normal equations of priors, samples, bounds and order constraints.
-func (p *jointFit) linearise(sigmaScale float64) {
-	p.normalMatrix, p.gradient =
-		linear.Square(len(p.unknowns)),
-		make([]float64, len(p.unknowns))
-	for i, term := range p.unknowns {
-		p.normalMatrix[i][i], p.gradient[i] =
+func (f *jointFit) linearise(sigmaScale float64) {
+	f.normalMatrix, f.gradient =
+		linear.Square(len(f.unknowns)),
+		make([]float64, len(f.unknowns))
+	for i, term := range f.unknowns {
+		f.normalMatrix[i][i], f.gradient[i] =
 			1/(term.priorWidth*term.priorWidth),
 			term.lnFactor/(term.priorWidth*term.priorWidth)
 	}
 
 	// A sample is reweighted as under Student's t: the larger its residual, the less it counts.
-	e := &normalEquations{byCells: map[[2]int]*cellPairBlock{}}
-	for i, s := range p.usedSamples {
-		ln, slopes := p.lnSample(s)
+	equations := &normalEquations{byCells: map[[2]int]*cellPairBlock{}}
+	for i, s := range f.usedSamples {
+		ln, slopes := f.lnSample(s)
 		residual := ln - math.Log(s.Ms)
 		z := residual / s.Sigma / sigmaScale
-		e.add(
+		equations.add(
 			residual,
-			p.weights[i]*(degreesOfFreedom+1)/(degreesOfFreedom+z*z)/(s.Sigma*s.Sigma),
+			f.weights[i]*(degreesOfFreedom+1)/(degreesOfFreedom+z*z)/(s.Sigma*s.Sigma),
 			slopes...,
 		)
 	}
 
-	for i := range p.bounds {
-		b := &p.bounds[i]
-		p.addBarrier(e, b, b.floor, 1)
-		p.addBarrier(e, b, b.ceiling, -1)
+	for i := range f.bounds {
+		b := &f.bounds[i]
+		f.addBarrier(equations, b, b.floor, 1)
+		f.addBarrier(equations, b, b.ceiling, -1)
 	}
 
 	// An order constraint adds to the loss only while it is violated.
-	for i := range p.orderConstraints {
-		o := &p.orderConstraints[i]
-		lnFast, fastSlopes := p.lnTime(&o.Fast, 1)
-		negLnSlow, slowSlopes := p.lnTime(&o.Slow, -1)
+	for i := range f.orderConstraints {
+		o := &f.orderConstraints[i]
+		lnFast, fastSlopes := f.lnTime(&o.Fast, 1)
+		negLnSlow, slowSlopes := f.lnTime(&o.Slow, -1)
 		if residual := lnFast + negLnSlow - math.Log(o.Most); residual > 0 {
-			e.add(residual, 1/(orderSoftness*orderSoftness), fastSlopes, slowSlopes)
+			equations.add(residual, 1/(orderSoftness*orderSoftness), fastSlopes, slowSlopes)
 		}
 	}
 
-	for _, b := range e.blocks {
-		p.expandBlock(b)
+	for _, b := range equations.blocks {
+		f.expandBlock(b)
 	}
 }
 
 // expandBlock adds a block to the equations of its cells' unknowns.
-func (p *jointFit) expandBlock(b *cellPairBlock) {
-	for _, i := range p.cellUnknowns[b.cells[0]] {
-		g := p.unknowns[i].group
-		p.gradient[i] += b.gradient[g]
+func (f *jointFit) expandBlock(b *cellPairBlock) {
+	for _, i := range f.cellUnknowns[b.cells[0]] {
+		g := f.unknowns[i].group
+		f.gradient[i] += b.gradient[g]
 		if b.normal[g] == [numGroups]float64{} {
 			continue
 		}
-		for _, j := range p.cellUnknowns[b.cells[1]] {
+		for _, j := range f.cellUnknowns[b.cells[1]] {
 			// Only the lower half of the symmetric matrix is filled.
 			if j > i {
 				break
 			}
-			p.normalMatrix[i][j] += b.normal[g][p.unknowns[j].group]
+			f.normalMatrix[i][j] += b.normal[g][f.unknowns[j].group]
 		}
 	}
 }

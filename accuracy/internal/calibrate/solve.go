@@ -40,8 +40,8 @@ type jointFit struct {
 
 // solve fits all samples. It then prunes negligible terms and refits.
 func solve(d *fitData, priors []prior) *jointFit {
-	p := &jointFit{fitData: d}
-	hasTime := p.selectSamples(func(*results.Row) bool { return false })
+	fit := &jointFit{fitData: d}
+	hasTime := fit.selectSamples(func(*results.Row) bool { return false })
 
 	// Each prior gives one unknown for every scope in which some sample has time in the prior's group.
 	for _, prior := range priors {
@@ -49,33 +49,33 @@ func solve(d *fitData, priors []prior) *jointFit {
 			scope, ok := prior.scope(d.Cells[c].Pooled(groupName(prior.group)))
 			if term := (fitTerm{prior.group, scope, prior.width, 0}); ok &&
 				hasTime[c][term.group] &&
-				!slices.Contains(p.unknowns, term) {
-				p.unknowns = append(p.unknowns, term)
+				!slices.Contains(fit.unknowns, term) {
+				fit.unknowns = append(fit.unknowns, term)
 			}
 		}
 	}
 
-	p.confineToPublisher(func(*fitTerm) bool { return true })
-	p.descend(4, 12)
-	p.unknowns = slices.DeleteFunc(p.unknowns, func(term fitTerm) bool {
+	fit.confineToPublisher(func(*fitTerm) bool { return true })
+	fit.descend(4, 12)
+	fit.unknowns = slices.DeleteFunc(fit.unknowns, func(term fitTerm) bool {
 		return math.Abs(term.lnFactor) < min(minTerm, term.priorWidth/8)
 	})
-	p.descend(1, 24)
-	return p
+	fit.descend(1, 24)
+	return fit
 }
 
-// refitWithout fits p's terms again without some samples. Terms that only those support are dropped, and the
+// refitWithout fits f's terms again without some samples. Terms that only those support are dropped, and the
 // others start where they are.
-func (p *jointFit) refitWithout(leftOut func(*results.Row) bool) *jointFit {
-	refit := &jointFit{fitData: p.fitData}
-	supported := make([]bool, len(p.unknowns))
+func (f *jointFit) refitWithout(leftOut func(*results.Row) bool) *jointFit {
+	refit := &jointFit{fitData: f.fitData}
+	supported := make([]bool, len(f.unknowns))
 	for c, hasTime := range refit.selectSamples(leftOut) {
-		for _, i := range p.cellUnknowns[c] {
-			supported[i] = supported[i] || hasTime[p.unknowns[i].group]
+		for _, i := range f.cellUnknowns[c] {
+			supported[i] = supported[i] || hasTime[f.unknowns[i].group]
 		}
 	}
 
-	for i, term := range p.unknowns {
+	for i, term := range f.unknowns {
 		if supported[i] {
 			refit.unknowns = append(refit.unknowns, term)
 		}
@@ -88,13 +88,13 @@ func (p *jointFit) refitWithout(leftOut func(*results.Row) bool) *jointFit {
 }
 
 // selectSamples chooses the samples. It returns the groups that they have time in, by cell.
-func (p *jointFit) selectSamples(leftOut func(*results.Row) bool) [][numGroups]bool {
-	hasTime := make([][numGroups]bool, len(p.Cells))
-	for i := range p.Samples {
-		if s := &p.Samples[i]; s.Sigma > 0 &&
-			!leftOut(&p.Rows[s.Row]) &&
-			!slices.Contains(p.heldOutPublishers, p.Rows[s.Row].Source) {
-			p.usedSamples = append(p.usedSamples, s)
+func (f *jointFit) selectSamples(leftOut func(*results.Row) bool) [][numGroups]bool {
+	hasTime := make([][numGroups]bool, len(f.Cells))
+	for i := range f.Samples {
+		if s := &f.Samples[i]; s.Sigma > 0 &&
+			!leftOut(&f.Rows[s.Row]) &&
+			!slices.Contains(f.heldOutPublishers, f.Rows[s.Row].Source) {
+			f.usedSamples = append(f.usedSamples, s)
 			for _, t := range append([]groupTimes{s.Front}, s.Pools...) {
 				for g, ms := range t.Parts {
 					hasTime[t.Cell][g] = hasTime[t.Cell][g] || ms > 0
@@ -102,39 +102,39 @@ func (p *jointFit) selectSamples(leftOut func(*results.Row) bool) [][numGroups]b
 			}
 		}
 	}
-	p.weighSamples()
+	f.weighSamples()
 	return hasTime
 }
 
 // weighSamples gives the n load points of a deployment a total weight of √n, since their errors are correlated.
-func (p *jointFit) weighSamples() {
+func (f *jointFit) weighSamples() {
 	points := map[[2]string]float64{}
-	for _, s := range p.usedSamples {
-		points[[2]string{p.Rows[s.Row].Group, p.Rows[s.Row].Figure}]++
+	for _, s := range f.usedSamples {
+		points[[2]string{f.Rows[s.Row].Group, f.Rows[s.Row].Figure}]++
 	}
-	for _, s := range p.usedSamples {
-		p.weights = append(p.weights, 1/
-			math.Sqrt(points[[2]string{p.Rows[s.Row].Group, p.Rows[s.Row].Figure}]))
+	for _, s := range f.usedSamples {
+		f.weights = append(f.weights, 1/
+			math.Sqrt(points[[2]string{f.Rows[s.Row].Group, f.Rows[s.Row].Figure}]))
 	}
 }
 
 // descend takes Gauss-Newton steps. It inflates the sigmas by sigmaScale and anneals them back, so that
 // distant samples are not treated as outliers too early.
-func (p *jointFit) descend(sigmaScale float64, steps int) {
-	p.cellUnknowns = make([][]int, len(p.Cells))
-	for c := range p.Cells {
-		for i, term := range p.unknowns {
-			if term.scope.Scales(p.Cells[c].Pooled(groupName(term.group))) {
-				p.cellUnknowns[c] = append(p.cellUnknowns[c], i)
+func (f *jointFit) descend(sigmaScale float64, steps int) {
+	f.cellUnknowns = make([][]int, len(f.Cells))
+	for c := range f.Cells {
+		for i, term := range f.unknowns {
+			if term.scope.Scales(f.Cells[c].Pooled(groupName(term.group))) {
+				f.cellUnknowns[c] = append(f.cellUnknowns[c], i)
 			}
 		}
 	}
-	p.findBounds()
-	p.updateFactors()
+	f.findBounds()
+	f.updateFactors()
 
 	for n := range steps {
-		p.linearise(sigmaScale)
-		step := linear.Factor(p.normalMatrix).Solve(p.gradient)
+		f.linearise(sigmaScale)
+		step := linear.Factor(f.normalMatrix).Solve(f.gradient)
 
 		// Shorten the step so that no term moves by more than maxStep.
 		scale := min(1, maxStep/max(slices.Max(step), -slices.Min(step)))
@@ -142,39 +142,39 @@ func (p *jointFit) descend(sigmaScale float64, steps int) {
 			scale /= 2
 		}
 		for i := range step {
-			p.unknowns[i].lnFactor -= scale * step[i]
+			f.unknowns[i].lnFactor -= scale * step[i]
 		}
-		p.updateFactors()
+		f.updateFactors()
 		sigmaScale = max(1, 0.7*sigmaScale)
 	}
 }
 
 // updateFactors updates the factors of all cells.
-func (p *jointFit) updateFactors() {
-	p.factors = make([][numGroups]float64, len(p.Cells))
-	for c := range p.factors {
-		f := &p.factors[c]
-		for _, i := range p.cellUnknowns[c] {
-			f[p.unknowns[i].group] += p.unknowns[i].lnFactor
+func (f *jointFit) updateFactors() {
+	f.factors = make([][numGroups]float64, len(f.Cells))
+	for c := range f.factors {
+		factors := &f.factors[c]
+		for _, i := range f.cellUnknowns[c] {
+			factors[f.unknowns[i].group] += f.unknowns[i].lnFactor
 		}
-		for g := range f {
-			f[g] = math.Exp(f[g])
+		for g := range factors {
+			factors[g] = math.Exp(factors[g])
 		}
 	}
 }
 
 // predictMs returns a sample's time within the bounds, as the roofline does. Its publisher's own terms
 // apply if knownPublisher is set.
-func (p *jointFit) predictMs(s *timeSample, knownPublisher bool) float64 {
+func (f *jointFit) predictMs(s *timeSample, knownPublisher bool) float64 {
 	calibratedMs := func(t *groupTimes) (ms float64) {
-		c, f := &p.Cells[t.Cell], p.factors[t.Cell]
-		for _, i := range p.cellUnknowns[t.Cell] {
-			if term := &p.unknowns[i]; !knownPublisher && term.scope.Source != "" {
-				f[term.group] /= math.Exp(term.lnFactor)
+		cell, factors := &f.Cells[t.Cell], f.factors[t.Cell]
+		for _, i := range f.cellUnknowns[t.Cell] {
+			if term := &f.unknowns[i]; !knownPublisher && term.scope.Source != "" {
+				factors[term.group] /= math.Exp(term.lnFactor)
 			}
 		}
-		for g := range f {
-			ms += min(max(f[g], c.Floors[g]), cmp.Or(c.Ceilings[g], f[g])) * t.Parts[g]
+		for g := range factors {
+			ms += min(max(factors[g], cell.Floors[g]), cmp.Or(cell.Ceilings[g], factors[g])) * t.Parts[g]
 		}
 		return ms
 	}
@@ -186,8 +186,8 @@ func (p *jointFit) predictMs(s *timeSample, knownPublisher bool) float64 {
 	return passMs + calibratedMs(&s.Front) + s.OtherMs
 }
 
-func (p *jointFit) terms() (list []calibration.Term) {
-	for _, term := range p.unknowns {
+func (f *jointFit) terms() (list []calibration.Term) {
+	for _, term := range f.unknowns {
 		list = append(list, calibration.Term{
 			Group:  groupName(term.group),
 			Scope:  term.scope,
@@ -198,16 +198,16 @@ func (p *jointFit) terms() (list []calibration.Term) {
 }
 
 // termsTable formats terms.csv.
-func (p *jointFit) termsTable() []byte {
+func (f *jointFit) termsTable() []byte {
 	text := fmt.Appendf(nil, `# Generated by accuracy/internal/calibrate from %d measured times. A group's time is multiplied by every row that applies; an empty cell matches all.
 # told: posterior / prior standard deviation (1: the data are uninformative). widths: distance from 1 in prior standard deviations.
 group,%s,factor,told,widths
-`, len(p.usedSamples), calibration.ScopeColumns)
-	for i, t := range p.terms() {
+`, len(f.usedSamples), calibration.ScopeColumns)
+	for i, t := range f.terms() {
 		// A term's posterior variance is its diagonal element in the inverse of the normal matrix.
-		unit, term := make([]float64, len(p.unknowns)), p.unknowns[i]
+		unit, term := make([]float64, len(f.unknowns)), f.unknowns[i]
 		unit[i] = 1
-		deviation := math.Sqrt(linear.Cholesky(p.normalMatrix).Solve(unit)[i])
+		deviation := math.Sqrt(linear.Cholesky(f.normalMatrix).Solve(unit)[i])
 		text = fmt.Appendf(text, "%s,%s,%.3f,%.2f,%.1f\n",
 			t.Group, t.Cells(), t.Factor, deviation/term.priorWidth,
 			math.Abs(term.lnFactor)/term.priorWidth)

@@ -93,9 +93,9 @@ func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (lis
 	rowsByID := indexByID(results.HeldOutRows(rows))
 	loops := map[loadedDeployment]map[int][2]loopTimes{} // by clients: measured and predicted
 	for _, c := range cases {
-		tpot, predictedTPOT, r := metricOf(c, rowsByID, calibration.TPOT)
+		tpot, predictedTPOT, row := metricOf(c, rowsByID, calibration.TPOT)
 		isClosedLoop := c.Mode == "agg" && c.Arrival == "closed-loop"
-		if !isClosedLoop || r == nil || r.Feature != "" || r.Table == "inferencex-amd" {
+		if !isClosedLoop || row == nil || row.Feature != "" || row.Table == "inferencex-amd" {
 			continue
 		}
 		ttft, predictedTTFT, _ := metricOf(c, rowsByID, calibration.TTFT)
@@ -104,8 +104,8 @@ func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (lis
 		}
 
 		deployment := loadedDeployment{
-			workload{r.Source, c.Model, c.Input, c.Output},
-			servingStack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache},
+			workload{row.Source, c.Model, c.Input, c.Output},
+			servingStack{row.GPU, c.Engine + c.Version, c.Weights + c.Cache},
 			fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP),
 		}
 		if loops[deployment] == nil {

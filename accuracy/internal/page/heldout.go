@@ -57,16 +57,16 @@ func summaryRowName(r *results.Row) string {
 
 // groupedLines formats a line for each name that some rows have. The name "" drops a row, and empty cells drop a line.
 func groupedLines(
-	rows []results.Row, name func(*results.Row) string, cells func([]*results.Row) string,
+	rows []results.Row, nameOf func(*results.Row) string, cellsOf func([]*results.Row) string,
 ) (lines []string) {
 	groups := map[string][]*results.Row{}
 	for i := range rows {
-		groups[name(&rows[i])] = append(groups[name(&rows[i])], &rows[i])
+		groups[nameOf(&rows[i])] = append(groups[nameOf(&rows[i])], &rows[i])
 	}
 	delete(groups, "")
 
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		if text := cells(groups[name]); text != "" {
+		if text := cellsOf(groups[name]); text != "" {
 			lines = append(lines, fmt.Sprintf("| %s | %s |", name, text))
 		}
 	}
@@ -98,8 +98,8 @@ func heldOutCells(rows []*results.Row) string {
 }
 
 // heldOutTable formats the errors, grouped by name.
-func heldOutTable(rows []results.Row, header string, name func(*results.Row) string) string {
-	return markdownTable("| "+header+" | "+heldOutColumns+" |", groupedLines(rows, name, heldOutCells))
+func heldOutTable(rows []results.Row, header string, nameOf func(*results.Row) string) string {
+	return markdownTable("| "+header+" | "+heldOutColumns+" |", groupedLines(rows, nameOf, heldOutCells))
 }
 
 // summaryTable formats the errors by metric, also with each publisher counted once.
@@ -147,26 +147,26 @@ func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string 
 	var numRight [results.NumFitVariants]float64
 
 	for i := range outcomes {
-		a, c := &outcomes[i], outcomes[i].Case
-		if r := rowsByID[a.Value.ID]; r == nil || r.Figure != calibration.TPOT {
+		outcome, c := &outcomes[i], outcomes[i].Case
+		if r := rowsByID[outcome.Value.ID]; r == nil || r.Figure != calibration.TPOT {
 			continue
 		}
 
 		// Pair the outcome with each earlier one of the same engine, model and load.
 		key := fmt.Sprint(c.Engine, c.Model, c.Input, c.Output, c.Concurrency, c.Rate)
-		for _, b := range outcomesByLoad[key] {
-			x, y := a.Value.Value, b.Value.Value
-			if setup(c) == setup(b.Case) || math.Max(x/y, y/x) <= 1.05 {
+		for _, other := range outcomesByLoad[key] {
+			x, y := outcome.Value.Value, other.Value.Value
+			if setup(c) == setup(other.Case) || math.Max(x/y, y/x) <= 1.05 {
 				continue
 			}
 			numPairs++
 			for fitVariant := range numRight {
-				if (x < y) == (x*rowsByID[a.Value.ID].Ratios[fitVariant] < y*rowsByID[b.Value.ID].Ratios[fitVariant]) {
+				if (x < y) == (x*rowsByID[outcome.Value.ID].Ratios[fitVariant] < y*rowsByID[other.Value.ID].Ratios[fitVariant]) {
 					numRight[fitVariant]++
 				}
 			}
 		}
-		outcomesByLoad[key] = append(outcomesByLoad[key], a)
+		outcomesByLoad[key] = append(outcomesByLoad[key], outcome)
 	}
 
 	return fmt.Sprintf("%.1f %% of %.0f pairs (%.1f %% with the source left out)",

@@ -111,7 +111,7 @@ func simulateImages(r *table.Row, asText bool) (*metrics.Summary, error) {
 }
 
 // simulateSummary simulates a configuration on a trace, or on its own if that is nil.
-func simulateSummary(sources config.Sources, t trace.Trace, row func(*metrics.Row)) (*metrics.Summary, error) {
+func simulateSummary(sources config.Sources, t trace.Trace, onRow func(*metrics.Row)) (*metrics.Summary, error) {
 	c, err := config.Load(sources)
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func simulateSummary(sources config.Sources, t trace.Trace, row func(*metrics.Ro
 	s, err := config.Prepare(context.Background(), c, config.Options{
 		Trace:   t,
 		Workers: 1,
-		Row:     row,
+		Row:     onRow,
 	})
 	if err != nil {
 		return nil, err

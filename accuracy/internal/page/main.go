@@ -193,8 +193,8 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	for figure := range capacityTargets {
-		addCapacity(parts, published, rows, figure)
+	for metric := range capacityTargets {
+		addCapacity(parts, published, rows, metric)
 	}
 	if err := errors.Join(addFitted(parts), addChanges(parts), addMemory(parts)); err != nil {
 		return nil, err

@@ -27,18 +27,18 @@ func simulatePairs(path string) (pairs []runPair, err error) {
 	}
 
 	summaryByArgs := map[string][]byte{}
-	for r := range t.Rows() {
+	for row := range t.Rows() {
 		pair := runPair{
-			name:      r.Text("pair"),
-			publisher: r.Text("publisher"),
-			kind:      r.Text("kind"),
-			metric:    r.Text("figure"),
+			name:      row.Text("pair"),
+			publisher: row.Text("publisher"),
+			kind:      row.Text("kind"),
+			metric:    row.Text("figure"),
 		}
 		for i, side := range []string{"a", "b"} {
-			args := r.Text("load") + " " + r.Text(side)
-			pair.measured[i] = r.Number("measured_" + side)
+			args := row.Text("load") + " " + row.Text(side)
+			pair.measured[i] = row.Number("measured_" + side)
 			if pair.measured[i] <= 0 {
-				r.Fail("measured_"+side, r.Text("measured_"+side), "a number above 0")
+				row.Fail("measured_"+side, row.Text("measured_"+side), "a number above 0")
 			}
 			if err := t.Err(); err != nil {
 				return nil, err
@@ -48,12 +48,12 @@ func simulatePairs(path string) (pairs []runPair, err error) {
 				summaryByArgs[args], err = simulateArguments(args)
 			}
 			if err != nil {
-				return nil, fmt.Errorf("%s:%d: %s: %w", path, r.Line(), side, err)
+				return nil, fmt.Errorf("%s:%d: %s: %w", path, row.Line(), side, err)
 			}
 
 			pair.predicted[i] = gjson.GetBytes(summaryByArgs[args], pair.metric).Float()
 			if pair.predicted[i] <= 0 {
-				r.Fail("figure", pair.metric, "a key of the summary with a value above 0")
+				row.Fail("figure", pair.metric, "a key of the summary with a value above 0")
 			}
 		}
 		pairs = append(pairs, pair)
@@ -68,18 +68,18 @@ var pairFlags = map[string]string{
 }
 
 // parseSimulateArgs returns what arguments of `reprise simulate` stand for.
-func parseSimulateArgs(args string) (s config.Sources, err error) {
+func parseSimulateArgs(args string) (sources config.Sources, err error) {
 	argv, err := shell.Fields(args, func(string) string { return "" })
 	if err != nil {
-		return s, err
+		return sources, err
 	}
 
 	flags := pflag.NewFlagSet("simulate", pflag.ContinueOnError)
-	flags.StringVar(&s.ServerCommand, "server-command", "", "")
-	flags.StringArrayVar(&s.Set, "set", nil, "")
+	flags.StringVar(&sources.ServerCommand, "server-command", "", "")
+	flags.StringArrayVar(&sources.Set, "set", nil, "")
 	for name, key := range pairFlags {
 		flags.Func(name, "", func(value string) error {
-			s.Short = append(s.Short, config.Short{Flag: "--" + name, Set: key + "=" + value})
+			sources.Short = append(sources.Short, config.Short{Flag: "--" + name, Set: key + "=" + value})
 			return nil
 		})
 	}
@@ -88,7 +88,7 @@ func parseSimulateArgs(args string) (s config.Sources, err error) {
 	if err == nil && flags.NArg() > 0 {
 		err = fmt.Errorf("%q is not a flag", flags.Arg(0))
 	}
-	return s, err
+	return sources, err
 }
 
 // simulateArguments returns the summary of a simulation as JSON.

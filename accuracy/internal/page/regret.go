@@ -77,9 +77,9 @@ func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret floa
 	numFastEnough := 0
 	speedLimitsLoad := false
 
-	for _, r := range rivals {
-		cost := r.measuredCurve.minCostAt(speed)
-		predicted := r.predictedCurve.minCostAt(speed)
+	for _, rival := range rivals {
+		cost := rival.measuredCurve.minCostAt(speed)
+		predicted := rival.predictedCurve.minCostAt(speed)
 
 		// The prediction chooses the deployment, but the measured cost is what the user pays.
 		if predicted < minPredicted {
@@ -90,10 +90,10 @@ func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret floa
 			continue
 		}
 		numFastEnough++
-		stacks[r.servingStack] = true
+		stacks[rival.servingStack] = true
 		minCost = min(minCost, cost)
 		speedLimitsLoad = speedLimitsLoad ||
-			slices.ContainsFunc(r.measuredCurve, func(p curvePoint) bool { return p.speed < speed })
+			slices.ContainsFunc(rival.measuredCurve, func(p curvePoint) bool { return p.speed < speed })
 	}
 
 	onlyLayout := !c.gpu && !c.engine && !c.format
@@ -107,11 +107,11 @@ func percentile(sorted []float64, fraction float64) float64 {
 }
 
 // formatPercent formats a fraction. Infinity is the regret of a deployment that does not reach the speed.
-func formatPercent(regret float64) string {
-	if math.IsInf(regret, 1) {
+func formatPercent(fraction float64) string {
+	if math.IsInf(fraction, 1) {
 		return "too slow"
 	}
-	return fmt.Sprintf("%.0f %%", 100*regret)
+	return fmt.Sprintf("%.0f %%", 100*fraction)
 }
 
 // regretTable formats the regrets of all choices. headline sums up the choice of the GPU and the layout,

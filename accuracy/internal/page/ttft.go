@@ -67,30 +67,30 @@ func timedErrors(folder string) (map[string][]float64, error) {
 	}
 
 	errors := map[string][]float64{}
-	for r := range t.Rows() {
+	for row := range t.Rows() {
 		sources := config.Sources{
-			ServerCommand: r.Text("server_command"),
-			Set:           []string{"latency.gpu=" + r.Text("gpu"), "engine.rules=vllm-0.32"},
+			ServerCommand: row.Text("server_command"),
+			Set:           []string{"latency.gpu=" + row.Text("gpu"), "engine.rules=vllm-0.32"},
 			Traceless:     true,
 		}
-		if clients := r.Word("clients"); clients != "" {
+		if clients := row.Word("clients"); clients != "" {
 			sources.Set = append(sources.Set, "arrival.mode=concurrency", "arrival.concurrency="+clients)
 		}
 
 		var ttfts []float64 // the published medians are interpolated, unlike the summary's
-		collectTTFT := func(row *metrics.Row) { ttfts = append(ttfts, row.TTFTMs()) }
+		collectTTFT := func(request *metrics.Row) { ttfts = append(ttfts, request.TTFTMs()) }
 		_, err := simulateSummary(
 			sources,
-			trace.Of(trace.Header{}, requests[r.Text("run")]...),
+			trace.Of(trace.Header{}, requests[row.Text("run")]...),
 			collectTTFT,
 		)
 		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
+			return nil, fmt.Errorf("%s:%d: %w", path, row.Line(), err)
 		}
 
-		source := r.Text("source")
+		source := row.Text("source")
 		errors[source] = append(errors[source],
-			100*math.Abs(fit.Median(ttfts)/r.Number("median_ttft_ms")-1))
+			100*math.Abs(fit.Median(ttfts)/row.Number("median_ttft_ms")-1))
 	}
 	return errors, t.Err()
 }

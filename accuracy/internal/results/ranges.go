@@ -62,7 +62,7 @@ func tailFraction(metric string, publishers int) float64 {
 // RangeOf returns the range of a class from [SplitByRegion] rows. A class with too few publishers is widened step
 // by step, and its range spans those of all steps.
 func RangeOf(rows []Row, metric string, class calibration.Class) calibration.Range {
-	r := calibration.Range{Figure: metric, Class: class, Low: 1, High: 1}
+	result := calibration.Range{Figure: metric, Class: class, Low: 1, High: 1}
 	anyLayout, anyVendor := class, class
 	anyLayout.Layout = ""
 	anyVendor.Layout, anyVendor.Vendor = "", ""
@@ -81,15 +81,15 @@ func RangeOf(rows []Row, metric string, class calibration.Class) calibration.Ran
 		}
 
 		low, high := ratioRange(ratios, tailFraction(metric, len(ratios)))
-		r.Low = min(r.Low, low)
-		r.High = max(r.High, high)
-		r.Publishers = len(ratios)
-		r.Like = c.String()
-		if r.Publishers >= minPublishers {
+		result.Low = min(result.Low, low)
+		result.High = max(result.High, high)
+		result.Publishers = len(ratios)
+		result.Like = c.String()
+		if result.Publishers >= minPublishers {
 			break
 		}
 	}
-	return r
+	return result
 }
 
 // OutsideRange returns the 10th to 90th percentile of the rows outside the measured region.

@@ -192,8 +192,8 @@ func (n *Network) Start(nowMs float64) {
 
 	// Stop watching the targets whose queues are all empty.
 	n.waitingTargets = slices.DeleteFunc(n.waitingTargets, func(target int32) bool {
-		return !slices.ContainsFunc(n.lanes[target][:], func(p lane) bool {
-			return len(p.queue) > 0
+		return !slices.ContainsFunc(n.lanes[target][:], func(l lane) bool {
+			return len(l.queue) > 0
 		})
 	})
 }
@@ -220,36 +220,36 @@ func (n *Network) oldestReady() (oldest *Move) {
 
 // startMove starts a move, without the blocks that have reached its target meanwhile. If the holder has evicted a
 // block, the move ends before that block, and the request's later blocks are not fetched.
-func (n *Network) startMove(m *Move, nowMs float64) {
-	l := m.Load
-	from, to := n.lanesOf(m)
+func (n *Network) startMove(move *Move, nowMs float64) {
+	load := move.Load
+	from, to := n.lanesOf(move)
 	to.queue = slices.Delete(to.queue, 0, 1)
-	to.receiving = m
-	from.sending = m
-	m.StartMs = nowMs
-	m.EndMs = nowMs
-	n.running = append(n.running, m)
+	to.receiving = move
+	from.sending = move
+	move.StartMs = nowMs
+	move.EndMs = nowMs
+	n.running = append(n.running, move)
 
-	m.skip(n.Arrived(l, m.Source, nowMs, true))
-	s := m.Source
-	if s.Blocks == 0 {
+	move.skip(n.Arrived(load, move.Source, nowMs, true))
+	source := move.Source
+	if source.Blocks == 0 {
 		return
 	}
 
-	m.Moved = n.Routes[s.Tier()].Holds(
-		m.holder, l.Hashes, s.From, s.From+s.Blocks, nowMs)
-	m.EndMs = n.endMs(m, max(nowMs, n.HangEndMs(l.Target), n.HangEndMs(m.holder)))
-	if m.Moved < s.Blocks {
-		n.cutShort(m, s.Blocks-m.Moved)
+	move.Moved = n.Routes[source.Tier()].Holds(
+		move.holder, load.Hashes, source.From, source.From+source.Blocks, nowMs)
+	move.EndMs = n.endMs(move, max(nowMs, n.HangEndMs(load.Target), n.HangEndMs(move.holder)))
+	if move.Moved < source.Blocks {
+		n.cutShort(move, source.Blocks-move.Moved)
 	}
 	if n.Started != nil {
-		n.Started(m)
+		n.Started(move)
 	}
 }
 
 // cutShort ends a load after the blocks that a move carries. lost counts the further blocks that it was meant to carry.
-func (n *Network) cutShort(m *Move, lost int32) {
-	m.Load.Stale += lost
+func (n *Network) cutShort(m *Move, lostBlocks int32) {
+	m.Load.Stale += lostBlocks
 	m.Load.ToBlock = min(m.Load.ToBlock, m.Source.From+m.Moved)
 	n.CancelQueued(m.Load)
 }

@@ -25,10 +25,10 @@ type request struct {
 }
 
 // knownTokens counts the prompt and the received output tokens.
-func (q *request) knownTokens() int { return q.call.Prompt + q.outputsReceived }
+func (r *request) knownTokens() int { return r.call.Prompt + r.outputsReceived }
 
 // totalTokens also counts the output tokens in flight.
-func (q *request) totalTokens() int { return q.knownTokens() + q.outputsInFlight }
+func (r *request) totalTokens() int { return r.knownTokens() + r.outputsInFlight }
 
 // pass is a batch that is being scheduled or is in flight.
 type pass struct {
@@ -271,9 +271,9 @@ func (in *instance) enqueue(req *request, index int) {
 	in.waiting = slices.Insert(in.waiting, index, req)
 }
 
-// comparePriority is negative if q goes before the other request in a priority queue.
-func (q *request) comparePriority(other *request) int {
-	a := q.call
+// comparePriority is negative if r goes before the other request in a priority queue.
+func (r *request) comparePriority(other *request) int {
+	a := r.call
 	b := other.call
 	return cmp.Or(
 		cmp.Compare(a.Priority, b.Priority),
@@ -439,8 +439,8 @@ func (in *instance) engineLoad() engine.Load {
 	for _, req := range in.waiting {
 		l.PrefillTokens += req.call.Prompt
 	}
-	for _, w := range append(slices.Clone(in.activeLoads), in.finishedLoads...) {
-		l.PrefillTokens += w.request.call.Prompt
+	for _, load := range append(slices.Clone(in.activeLoads), in.finishedLoads...) {
+		l.PrefillTokens += load.request.call.Prompt
 	}
 	for _, req := range in.running {
 		l.PrefillTokens += max(0, req.call.Prompt-(req.computedTokens-req.tokensInFlight))

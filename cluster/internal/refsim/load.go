@@ -142,7 +142,7 @@ func (in *instance) reservedBlocks() int {
 func (in *instance) beginLoad(req *request, hits []*block, runs []*blockRun) {
 	b := in.bucket
 	last := runs[len(runs)-1]
-	l := &blockLoad{
+	load := &blockLoad{
 		request:      req,
 		instance:     in,
 		hitBlocks:    len(hits),
@@ -150,15 +150,15 @@ func (in *instance) beginLoad(req *request, hits []*block, runs []*blockRun) {
 		usableBlocks: last.from + last.numBlocks,
 		beganMs:      b.nowMs,
 	}
-	l.hashes = req.hashes[:l.usableBlocks]
-	req.lastLoad = l
+	load.hashes = req.hashes[:load.usableBlocks]
+	req.lastLoad = load
 
-	in.renewHits(req, hits, l.usableBlocks)
+	in.renewHits(req, hits, load.usableBlocks)
 	in.pool.addRefs(hits)
-	req.blocks = append(slices.Clone(hits), in.pool.allocate(l.usableBlocks-l.hitBlocks)...)
+	req.blocks = append(slices.Clone(hits), in.pool.allocate(load.usableBlocks-load.hitBlocks)...)
 
 	for _, r := range runs {
-		r.load = l
+		r.load = load
 		r.seq = b.nextRunSeq
 		r.queuedMs = b.nowMs
 		b.nextRunSeq++
@@ -169,14 +169,14 @@ func (in *instance) beginLoad(req *request, hits []*block, runs []*blockRun) {
 			}
 		}
 	}
-	in.activeLoads = append(in.activeLoads, l)
+	in.activeLoads = append(in.activeLoads, load)
 }
 
 // finish ends a load. Its blocks enter the prefix cache and the meta store, and blocks from other instances also enter
 // the host memory. If another load has brought some blocks meanwhile, the request shares those and frees its own.
 func (l *blockLoad) finish() {
 	in := l.instance
-	b := l.instance.bucket
+	bucket := l.instance.bucket
 	in.schedulerDue = true
 	in.activeLoads = slices.DeleteFunc(in.activeLoads, func(o *blockLoad) bool { return o == l })
 
@@ -203,7 +203,7 @@ func (l *blockLoad) finish() {
 			in.pool.register(blk, l.hashes[i])
 		}
 		in.pool.isComputed[blk.hash] = true
-		b.metaStore.publish(blk.hash, in.id, b.nowMs)
+		bucket.metaStore.publish(blk.hash, in.id, bucket.nowMs)
 	}
 
 	for _, r := range slices.Backward(l.runs) {
@@ -214,7 +214,7 @@ func (l *blockLoad) finish() {
 	}
 
 	l.request.row.RemoteStale += l.staleBlocks
-	l.request.row.LoadWaitMs += b.nowMs - l.beganMs
+	l.request.row.LoadWaitMs += bucket.nowMs - l.beganMs
 	in.finishedLoads = append(in.finishedLoads, l)
 }
 
@@ -250,14 +250,14 @@ func (b *bucket) startTransfers() bool {
 
 // mayStart reports whether a run is first in its lane and its lanes are free.
 func (b *bucket) mayStart(r *blockRun) bool {
-	for _, o := range b.runs {
-		sameReceivingLane := o.fromHost == r.fromHost && o.load.instance == r.load.instance
-		sameSendingLane := !o.fromHost && !r.fromHost && o.owner == r.owner
+	for _, other := range b.runs {
+		sameReceivingLane := other.fromHost == r.fromHost && other.load.instance == r.load.instance
+		sameSendingLane := !other.fromHost && !r.fromHost && other.owner == r.owner
 		switch {
-		case o == r || o.state == runDone:
-		case sameReceivingLane && (o.state == runMoving || o.seq < r.seq):
+		case other == r || other.state == runDone:
+		case sameReceivingLane && (other.state == runMoving || other.seq < r.seq):
 			return false
-		case sameSendingLane && o.state == runMoving:
+		case sameSendingLane && other.state == runMoving:
 			return false
 		}
 	}
@@ -279,51 +279,51 @@ func (b *bucket) countArrived(r *blockRun) (n int) {
 
 // startTransfer starts a run, without the blocks that have arrived meanwhile. If the owner has lost a block, the load
 // ends before it.
-func (b *bucket) startTransfer(r *blockRun) {
-	r.numSkipped = b.countArrived(r)
-	from := r.from + r.numSkipped
-	n := r.numBlocks - r.numSkipped
-	r.state = runMoving
-	r.startMs = b.nowMs
-	r.endMs = b.nowMs
-	r.numMoved = n
+func (b *bucket) startTransfer(run *blockRun) {
+	run.numSkipped = b.countArrived(run)
+	from := run.from + run.numSkipped
+	n := run.numBlocks - run.numSkipped
+	run.state = runMoving
+	run.startMs = b.nowMs
+	run.endMs = b.nowMs
+	run.numMoved = n
 	if n == 0 {
 		return
 	}
 
 	// Blocks in the local host memory are pinned, so only a remote owner can have lost any.
-	if !r.fromHost {
-		owner := b.instances[r.owner]
-		l := r.load
-		r.numMoved = 0
-		for r.numMoved < n &&
-			(owner.pool.hasComputed(l.hashes[from+r.numMoved]) ||
-				owner.host.has(l.hashes[from+r.numMoved])) {
-			r.numMoved++
+	if !run.fromHost {
+		owner := b.instances[run.owner]
+		l := run.load
+		run.numMoved = 0
+		for run.numMoved < n &&
+			(owner.pool.hasComputed(l.hashes[from+run.numMoved]) ||
+				owner.host.has(l.hashes[from+run.numMoved])) {
+			run.numMoved++
 		}
-		if r.numMoved < n {
-			l.staleBlocks += n - r.numMoved
-			l.usableBlocks = min(l.usableBlocks, from+r.numMoved)
+		if run.numMoved < n {
+			l.staleBlocks += n - run.numMoved
+			l.usableBlocks = min(l.usableBlocks, from+run.numMoved)
 			for _, later := range l.runs {
-				if later.from > r.from && later.state == runQueued {
+				if later.from > run.from && later.state == runQueued {
 					later.state = runDone
 				}
 			}
 		}
 	}
 
-	r.endMs = r.startMs + r.transferMs(r.numMoved)
+	run.endMs = run.startMs + run.transferMs(run.numMoved)
 	b.Transfers = append(b.Transfers, Transfer{
-		Row:      r.load.request.call.Row,
-		Instance: r.load.instance.id,
-		Host:     r.fromHost,
-		Owner:    r.owner,
+		Row:      run.load.request.call.Row,
+		Instance: run.load.instance.id,
+		Host:     run.fromHost,
+		Owner:    run.owner,
 		From:     from,
 		Blocks:   n,
-		Moved:    r.numMoved,
-		AskedMs:  r.queuedMs,
-		StartMs:  r.startMs,
-		EndMs:    r.endMs,
+		Moved:    run.numMoved,
+		AskedMs:  run.queuedMs,
+		StartMs:  run.startMs,
+		EndMs:    run.endMs,
 	})
 }
 

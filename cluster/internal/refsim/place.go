@@ -9,8 +9,8 @@ import (
 )
 
 // place routes a call: views, global router, local router, submission.
-func (v *Service) place(c *Call) error {
-	row := &v.Rows[c.Row]
+func (s *Service) place(call *Call) error {
+	row := &s.Rows[call.Row]
 	nan := math.NaN()
 	*row = Row{
 		Bucket:    -1,
@@ -26,30 +26,30 @@ func (v *Service) place(c *Call) error {
 	}
 
 	decision := &routing.Decision{
-		TimeMs: v.nowMs, RequestID: c.ID, SessionID: c.Session, InputLength: int32(c.Prompt),
-		GlobalMode: v.settings.Global.Mode, LocalMode: v.settings.Local.Mode,
+		TimeMs: s.nowMs, RequestID: call.ID, SessionID: call.Session, InputLength: int32(call.Prompt),
+		GlobalMode: s.settings.Global.Mode, LocalMode: s.settings.Local.Mode,
 	}
-	r := &routing.Request{
-		Row:         int32(c.Row),
-		InputTokens: int32(c.Prompt),
-		Session:     c.Session,
-		Prompt:      c.Content,
+	routingReq := &routing.Request{
+		Row:         int32(call.Row),
+		InputTokens: int32(call.Prompt),
+		Session:     call.Session,
+		Prompt:      call.Content,
 		Rank:        -1,
 		Decision:    decision,
 	}
-	req := v.settings.newRequest(c, row)
+	req := s.settings.newRequest(call, row)
 
 	var views []routing.BucketView
-	for _, b := range v.buckets {
-		views = append(views, b.globalView(req, v.nowMs))
+	for _, b := range s.buckets {
+		views = append(views, b.globalView(req, s.nowMs))
 	}
-	decision.SeeBuckets(r, views)
+	decision.SeeBuckets(routingReq, views)
 
-	home, err := routing.Home(r.InputTokens, views)
+	home, err := routing.Home(routingReq.InputTokens, views)
 	if err != nil {
 		return err
 	}
-	choice, err := v.router.RouteBucket(r, views)
+	choice, err := s.router.RouteBucket(routingReq, views)
 	if err != nil {
 		return err
 	}
@@ -58,28 +58,28 @@ func (v *Service) place(c *Call) error {
 	if choice.Bucket < 0 {
 		row.Status = "rejected"
 		row.Reason = choice.Reason
-		row.EndMs = v.nowMs
-	} else if err := v.placeIn(v.buckets[choice.Bucket], views[choice.Bucket], r, req); err != nil {
+		row.EndMs = s.nowMs
+	} else if err := s.placeIn(s.buckets[choice.Bucket], views[choice.Bucket], routingReq, req); err != nil {
 		return err
 	}
-	v.Decisions = append(v.Decisions, string(decision.AppendJSON(nil)))
+	s.Decisions = append(s.Decisions, string(decision.AppendJSON(nil)))
 	return nil
 }
 
-func (v *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.Request, req *request) error {
+func (s *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.Request, req *request) error {
 	req.row.Bucket = int(b.ID)
 	req.row.Predicted = int(globalView.Predicted())
 	view := &localView{bucket: b, request: req}
-	r.Decision.SeeInstances(view, v.settings.Local.LoadAlpha)
-	choice, _, err := b.placement.Place(r, view, v.nowMs)
+	r.Decision.SeeInstances(view, s.settings.Local.LoadAlpha)
+	choice, _, err := b.placement.Place(r, view, s.nowMs)
 	if err != nil {
 		return err
 	}
 
 	// The log also records the longest cached prefix on any instance of any bucket.
 	bestPrefix := int32(0)
-	for _, o := range v.buckets {
-		for _, n := range (&prefixLookup{bucket: o, request: req}).prefixByInstance() {
+	for _, other := range s.buckets {
+		for _, n := range (&prefixLookup{bucket: other, request: req}).prefixByInstance() {
 			bestPrefix = max(bestPrefix, n)
 		}
 	}
@@ -87,10 +87,10 @@ func (v *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.R
 
 	req.row.Instance = int(choice.Target)
 	if choice.DelayMs > 0 {
-		b.inTransit = append(b.inTransit, delayedRequest{req, int(choice.Target), v.nowMs + choice.DelayMs})
+		b.inTransit = append(b.inTransit, delayedRequest{req, int(choice.Target), s.nowMs + choice.DelayMs})
 		return nil
 	}
-	b.instances[choice.Target].submit(req, v.nowMs)
+	b.instances[choice.Target].submit(req, s.nowMs)
 	return nil
 }
 

@@ -150,18 +150,18 @@ type delayedRequest struct {
 }
 
 // New returns an idle service.
-func New(s *Settings) *Service {
-	v := &Service{settings: s, router: routing.NewGlobal(s.Global)}
-	for i, n := range s.Sizes {
+func New(settings *Settings) *Service {
+	service := &Service{settings: settings, router: routing.NewGlobal(settings.Global)}
+	for i, n := range settings.Sizes {
 		b := &bucket{
-			Bucket:    s.Buckets[i],
-			settings:  s,
-			placement: routing.New(s.Local, s.Seed),
+			Bucket:    settings.Buckets[i],
+			settings:  settings,
+			placement: routing.New(settings.Local, settings.Seed),
 			Account:   Account{Passes: make([][]float64, n)},
-			metaStore: &metaStore{s.TTLMs, s.WithdrawMs, map[string]map[int]metaEntry{}},
+			metaStore: &metaStore{settings.TTLMs, settings.WithdrawMs, map[string]map[int]metaEntry{}},
 		}
 		for k := range n {
-			b.instances = append(b.instances, newInstance(s, b, k))
+			b.instances = append(b.instances, newInstance(settings, b, k))
 			b.placement.Topology(
 				routing.Change{State: routing.Ready, Worker: int32(k), Targets: []int32{int32(k)}},
 				0,
@@ -169,44 +169,44 @@ func New(s *Settings) *Service {
 			)
 		}
 		b.placement.Settled(0, nil)
-		v.buckets = append(v.buckets, b)
+		service.buckets = append(service.buckets, b)
 	}
-	return v
+	return service
 }
 
 // Run simulates the calls, which must be sorted by time.
-func (v *Service) Run(calls []Call) error {
-	v.pendingCalls = calls
-	v.Rows = make([]Row, len(calls))
+func (s *Service) Run(calls []Call) error {
+	s.pendingCalls = calls
+	s.Rows = make([]Row, len(calls))
 	for {
-		v.nowMs = v.nextEventMs()
-		if v.nowMs == inf {
+		s.nowMs = s.nextEventMs()
+		if s.nowMs == inf {
 			return nil
 		}
 
 		// Repeat the steps of the instant until nothing changes.
 		for changed := true; changed; {
 			var err error
-			changed, err = v.runRound()
+			changed, err = s.runRound()
 			if err != nil {
 				return err
 			}
 		}
 
-		for _, b := range v.buckets {
+		for _, b := range s.buckets {
 			b.saveSnapshot()
 		}
 	}
 }
 
 // nextEventMs returns the time of the next event.
-func (v *Service) nextEventMs() float64 {
+func (s *Service) nextEventMs() float64 {
 	next := inf
-	if len(v.pendingCalls) > 0 {
-		next = v.pendingCalls[0].AtMs
+	if len(s.pendingCalls) > 0 {
+		next = s.pendingCalls[0].AtMs
 	}
 
-	for _, b := range v.buckets {
+	for _, b := range s.buckets {
 		for _, in := range b.instances {
 			if len(in.passesInFlight) > 0 {
 				next = min(next, in.passesInFlight[0].endMs)
@@ -217,45 +217,45 @@ func (v *Service) nextEventMs() float64 {
 				next = min(next, r.endMs)
 			}
 		}
-		for _, p := range b.inTransit {
-			next = min(next, p.dueMs)
+		for _, delayed := range b.inTransit {
+			next = min(next, delayed.dueMs)
 		}
 	}
 	return next
 }
 
 // runRound goes once through the steps of an instant (docs/design/buckets.md 7).
-func (v *Service) runRound() (changed bool, err error) {
-	for _, b := range v.buckets {
-		b.nowMs = v.nowMs
+func (s *Service) runRound() (changed bool, err error) {
+	for _, b := range s.buckets {
+		b.nowMs = s.nowMs
 		for _, in := range b.instances {
-			if len(in.passesInFlight) > 0 && in.passesInFlight[0].endMs <= v.nowMs {
+			if len(in.passesInFlight) > 0 && in.passesInFlight[0].endMs <= s.nowMs {
 				in.finishPass()
 				changed = true
 			}
 		}
 	}
-	for _, b := range v.buckets {
+	for _, b := range s.buckets {
 		changed = b.endTransfers() || changed
 	}
 
-	for _, b := range v.buckets {
+	for _, b := range s.buckets {
 		changed = b.submitProbed() || changed
 	}
-	for len(v.pendingCalls) > 0 && v.pendingCalls[0].AtMs <= v.nowMs {
-		if err := v.place(&v.pendingCalls[0]); err != nil {
+	for len(s.pendingCalls) > 0 && s.pendingCalls[0].AtMs <= s.nowMs {
+		if err := s.place(&s.pendingCalls[0]); err != nil {
 			return false, err
 		}
-		v.pendingCalls = v.pendingCalls[1:]
+		s.pendingCalls = s.pendingCalls[1:]
 		changed = true
 	}
 
-	for _, b := range v.buckets {
+	for _, b := range s.buckets {
 		for _, in := range b.instances {
 			changed = in.runScheduler() || changed
 		}
 	}
-	for _, b := range v.buckets {
+	for _, b := range s.buckets {
 		changed = b.startTransfers() || changed
 	}
 	return changed, nil
@@ -264,11 +264,11 @@ func (v *Service) runRound() (changed bool, err error) {
 // submitProbed submits the requests whose probes have finished, in arrival order.
 func (b *bucket) submitProbed() bool {
 	before := len(b.inTransit)
-	b.inTransit = slices.DeleteFunc(b.inTransit, func(p delayedRequest) bool {
-		if p.dueMs > b.nowMs {
+	b.inTransit = slices.DeleteFunc(b.inTransit, func(delayed delayedRequest) bool {
+		if delayed.dueMs > b.nowMs {
 			return false
 		}
-		b.instances[p.instance].submit(p.request, p.dueMs)
+		b.instances[delayed.instance].submit(delayed.request, delayed.dueMs)
 		return true
 	})
 	return len(b.inTransit) < before
@@ -281,9 +281,9 @@ type Account struct {
 }
 
 // Accounts returns one account per bucket.
-func (v *Service) Accounts() []Account {
+func (s *Service) Accounts() []Account {
 	var accounts []Account
-	for _, b := range v.buckets {
+	for _, b := range s.buckets {
 		accounts = append(accounts, b.Account)
 	}
 	return accounts

@@ -69,10 +69,10 @@ func (v *localView) Predicted() int32 {
 
 func (v *localView) Load(i int) engine.Load {
 	l := v.bucket.instances[i].engineLoad()
-	for _, p := range v.bucket.inTransit {
-		if p.instance == i {
+	for _, delayed := range v.bucket.inTransit {
+		if delayed.instance == i {
 			l.Waiting++
-			l.PrefillTokens += p.request.call.Prompt
+			l.PrefillTokens += delayed.request.call.Prompt
 		}
 	}
 	return l

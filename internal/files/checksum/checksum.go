@@ -54,29 +54,29 @@ type Verifier struct {
 }
 
 // Add takes the next line, without its end.
-func (c *Verifier) Add(line []byte) {
-	c.numLines++
-	c.checksumMatches = false
+func (v *Verifier) Add(line []byte) {
+	v.numLines++
+	v.checksumMatches = false
 	if end := len(line) - trailerLen; end > 0 && bytes.HasPrefix(line[end:], []byte(checksumPrefix)) {
-		want := fmt.Sprintf("%s%08x\"}", checksumPrefix, crc32.Update(c.crc, castagnoli, line[:end]))
-		c.hasChecksum, c.checksumMatches = true, string(line[end:]) == want
+		want := fmt.Sprintf("%s%08x\"}", checksumPrefix, crc32.Update(v.crc, castagnoli, line[:end]))
+		v.hasChecksum, v.checksumMatches = true, string(line[end:]) == want
 	}
-	c.crc = crc32.Update(c.crc, castagnoli, line)
+	v.crc = crc32.Update(v.crc, castagnoli, line)
 }
 
 // Cut reports whether rows are missing.
-func (c *Verifier) Cut() bool { return c.numLines-1 < c.Rows }
+func (v *Verifier) Cut() bool { return v.numLines-1 < v.Rows }
 
 // Problem says how the file differs from what was written, or returns "". A file without a checksum has
 // no problem.
-func (c *Verifier) Problem() string {
-	switch rows := c.numLines - 1; {
-	case c.checksumMatches || (c.Rows == 0 && !c.hasChecksum):
+func (v *Verifier) Problem() string {
+	switch rows := v.numLines - 1; {
+	case v.checksumMatches || (v.Rows == 0 && !v.hasChecksum):
 		return ""
-	case c.Cut():
-		return fmt.Sprintf("has %d of the %s that were recorded", rows, human.Plural(c.Rows, "row"))
-	case c.Rows > 0 && rows > c.Rows:
-		return fmt.Sprintf("has %d rows, and %d were recorded", rows, c.Rows)
+	case v.Cut():
+		return fmt.Sprintf("has %d of the %s that were recorded", rows, human.Plural(v.Rows, "row"))
+	case v.Rows > 0 && rows > v.Rows:
+		return fmt.Sprintf("has %d rows, and %d were recorded", rows, v.Rows)
 	}
 	return "does not match its checksum: it was edited or damaged after the recording"
 }

@@ -69,7 +69,7 @@ func Read(r io.Reader, accept func(object []byte, verified bool) bool) (d Damage
 func Scan(r io.Reader, accept func(object []byte, offset int64, verified bool) bool) (damage Damage, err error) {
 	lines := bufio.NewReaderSize(r, 1<<18)
 	var rawLine []byte
-	for lineNumber, lineOffset := 1, int64(0); err == nil; lineNumber, lineOffset = lineNumber+1, lineOffset+int64(len(rawLine)) {
+	for lineNum, offset := 1, int64(0); err == nil; lineNum, offset = lineNum+1, offset+int64(len(rawLine)) {
 		rawLine, err = readLine(lines, rawLine[:0])
 		if err != nil && err != io.EOF {
 			return damage, err
@@ -83,18 +83,18 @@ func Scan(r io.Reader, accept func(object []byte, offset int64, verified bool) b
 		// Each object is a subslice of the line, so the difference of their capacities is its offset in the line.
 		objects, acceptedBytes := intactObjects(line), 0
 		for _, object := range objects {
-			if accept(object, lineOffset+int64(cap(line)-cap(object)), true) {
+			if accept(object, offset+int64(cap(line)-cap(object)), true) {
 				acceptedBytes += len(object)
 			}
 		}
 
 		// A line that was not accepted in full is damaged, or merely incomplete if the file ends inside it.
 		switch {
-		case acceptedBytes == len(line) || (objects == nil && accept(line, lineOffset, false)):
+		case acceptedBytes == len(line) || (objects == nil && accept(line, offset, false)):
 		case err == io.EOF:
-			damage.Cut, damage.CutAt = true, lineOffset
+			damage.Cut, damage.CutAt = true, offset
 		default:
-			damage.Lines = append(damage.Lines, lineNumber)
+			damage.Lines = append(damage.Lines, lineNum)
 		}
 	}
 	return damage, nil

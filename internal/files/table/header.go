@@ -63,12 +63,12 @@ func QuotableNames(names []string) []string {
 // FindHeader finds the header in the start of a table, below any titles, comments
 // and Excel's "sep=" line. It takes the first record with the most keys that known
 // accepts; a nil known accepts all. It returns nil if no record has such a key.
-func FindHeader(head []byte, known func(key string) bool) *Header {
+func FindHeader(head []byte, isKnownKey func(key string) bool) *Header {
 	var best *Header
 	bestScore, numRecords := 0, 0
 	for line, record := range Records(head) {
 		isCommentLine := record[0] == '#'
-		if (isCommentLine && known == nil) || textfile.IsFence(record) {
+		if (isCommentLine && isKnownKey == nil) || textfile.IsFence(record) {
 			continue
 		}
 
@@ -83,7 +83,7 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 
 		for _, separator := range []byte(separators) {
 			h := newHeader(record, line, separator)
-			score := h.countNames(known)
+			score := h.countNames(isKnownKey)
 			isTie := score > 0 && score == bestScore // in a tie, a header in a comment yields to a later line
 			if score > bestScore ||
 				(isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line) {
@@ -132,9 +132,9 @@ func newHeader(record []byte, line int, separator byte) *Header {
 }
 
 // countNames counts the cells that look like column names.
-func (h *Header) countNames(known func(string) bool) (n int) {
+func (h *Header) countNames(isKnownKey func(string) bool) (n int) {
 	for i, key := range h.Keys {
-		if key != "" && !looksNumeric(h.Names[i]) && (known == nil || known(key)) {
+		if key != "" && !looksNumeric(h.Names[i]) && (isKnownKey == nil || isKnownKey(key)) {
 			n++
 		}
 	}

@@ -65,12 +65,12 @@ func OpenResaved(file string, r io.Reader, columns ...string) (*ResavedReader, e
 
 // Next returns the next row with one cell for each column, or [io.EOF]. The slice is
 // valid until the next call.
-func (t *ResavedReader) Next() ([]string, error) {
-	t.lastRowWasPlain = false
-	for numColumns := len(t.Names); ; {
-		cells, err := t.csvReader.Read()
+func (r *ResavedReader) Next() ([]string, error) {
+	r.lastRowWasPlain = false
+	for numColumns := len(r.Names); ; {
+		cells, err := r.csvReader.Read()
 		if parseErr, ok := errors.AsType[*csv.ParseError](err); ok {
-			return nil, strayQuote().Message.At(fileLine(t.file, t.LastLine+t.plainLines+parseErr.StartLine))
+			return nil, strayQuote().Message.At(fileLine(r.file, r.LastLine+r.plainLines+parseErr.StartLine))
 		}
 
 		// Skip blank rows, repeated headers and rows of totals, and also comments and code fences that are not full
@@ -79,45 +79,45 @@ func (t *ResavedReader) Next() ([]string, error) {
 		case err == io.EOF:
 			return nil, err
 		case err != nil:
-			return nil, fmt.Errorf("%s: %w", t.file, err)
+			return nil, fmt.Errorf("%s: %w", r.file, err)
 		case allBlank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "",
-			slices.Equal(cells, t.Names):
+			slices.Equal(cells, r.Names):
 		case IsTotal(cells) && len(cells) > 1 && cells[1] == "": // the row of a request has its task in the second cell
 		case len(cells) >= numColumns && allBlank(cells[numColumns:]):
-			line, _ := t.csvReader.FieldPos(numColumns - 1)
-			t.csvLines = line + strings.Count(cells[numColumns-1], "\n")
+			line, _ := r.csvReader.FieldPos(numColumns - 1)
+			r.csvLines = line + strings.Count(cells[numColumns-1], "\n")
 			return cells[:numColumns], nil
 		case !strings.HasPrefix(cells[0], "#") && !textfile.IsFence([]byte(cells[0])):
-			return nil, wrongCellCount(len(cells), numColumns).Message.At(fileLine(t.file, t.LineOf(0)))
+			return nil, wrongCellCount(len(cells), numColumns).Message.At(fileLine(r.file, r.LineOf(0)))
 		}
 	}
 }
 
 // NextBytes is [ResavedReader.Next] without an allocation for an ordinary row. The cells are valid until
 // the next call.
-func (t *ResavedReader) NextBytes() ([][]byte, error) {
-	buffered, _ := t.text.Peek(t.text.Buffered())
+func (r *ResavedReader) NextBytes() ([][]byte, error) {
+	buffered, _ := r.text.Peek(r.text.Buffered())
 	line, _, complete := bytes.Cut(buffered, []byte("\n"))
-	if complete && !t.csvReader.TrimLeadingSpace && bytes.IndexByte(line, '"') < 0 {
-		cells := splitCells(t.cells[:0], bytes.TrimSuffix(line, []byte("\r")), t.Separator)
+	if complete && !r.csvReader.TrimLeadingSpace && bytes.IndexByte(line, '"') < 0 {
+		cells := splitCells(r.cells[:0], bytes.TrimSuffix(line, []byte("\r")), r.Separator)
 		// Every full row that Next skips has an empty second cell or repeats the header.
-		t.cells = cells
-		if len(cells) == len(t.Names) &&
+		r.cells = cells
+		if len(cells) == len(r.Names) &&
 			len(cells) > 1 &&
 			len(cells[1]) > 0 &&
-			string(cells[0]) != t.Names[0] {
-			t.text.Discard(len(line) + 1)
-			t.lastRowWasPlain, t.plainLines = true, t.plainLines+1
+			string(cells[0]) != r.Names[0] {
+			r.text.Discard(len(line) + 1)
+			r.lastRowWasPlain, r.plainLines = true, r.plainLines+1
 			return cells, nil
 		}
 	}
 
-	cells, err := t.Next()
-	t.cells = t.cells[:0]
+	cells, err := r.Next()
+	r.cells = r.cells[:0]
 	for _, cell := range cells {
-		t.cells = append(t.cells, []byte(cell))
+		r.cells = append(r.cells, []byte(cell))
 	}
-	return t.cells, err
+	return r.cells, err
 }
 
 // splitCells appends the cells of a line without quotes. It scans eight bytes at a time.
@@ -143,12 +143,12 @@ func splitCells(cells [][]byte, line []byte, separator byte) [][]byte {
 }
 
 // LineOf returns the line on which a cell of the last row starts.
-func (t *ResavedReader) LineOf(cell int) int {
-	line := t.csvLines
-	if !t.lastRowWasPlain {
-		line, _ = t.csvReader.FieldPos(cell)
+func (r *ResavedReader) LineOf(cell int) int {
+	line := r.csvLines
+	if !r.lastRowWasPlain {
+		line, _ = r.csvReader.FieldPos(cell)
 	}
-	return t.LastLine + t.plainLines + line
+	return r.LastLine + r.plainLines + line
 }
 
 // localizedBools maps localized spreadsheet booleans to "true" and "false".

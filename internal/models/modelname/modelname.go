@@ -55,7 +55,7 @@ func Quantized(name string) bool { return quantizedPattern().MatchString(toDashe
 // Index holds the names and aliases of a catalogue.
 type Index struct {
 	names            []string
-	wordsOfName      [][]string            // of each name, without repeats
+	tokensOfName     [][]string            // of each name, without repeats
 	spellings        map[string][]spelling // by their letters and digits
 	significantWords map[string]bool       // words that tell models apart
 	suffix           *regexp.Regexp
@@ -78,10 +78,10 @@ func NewIndex(names []string, suffix *regexp.Regexp) *Index {
 			letters, digitSeparators := stripSeparators(toDashed(written))
 			x.spellings[letters] = append(x.spellings[letters], spelling{name, digitSeparators})
 		}
-		x.wordsOfName = append(x.wordsOfName, slices.Compact(slices.Sorted(slices.Values(splitTokens(name)))))
+		x.tokensOfName = append(x.tokensOfName, slices.Compact(slices.Sorted(slices.Values(splitTokens(name)))))
 	}
 
-	for _, word := range append(slices.Concat(x.wordsOfName...), splitTokens(reshapingWords)...) {
+	for _, word := range append(slices.Concat(x.tokensOfName...), splitTokens(reshapingWords)...) {
 		x.significantWords[word] = true
 	}
 	for word := range strings.FieldsSeq(neutralWords) {
@@ -139,8 +139,8 @@ func (s spelling) accepts(digitSeparators string) bool {
 	return true
 }
 
-// respell returns the catalogue's spelling of a dashed name with its suffixes, or "".
-func (x *Index) respell(name string) string {
+// canonicalName returns the catalogue's spelling of a dashed name with its suffixes, or "".
+func (x *Index) canonicalName(name string) string {
 	letters, digitSeparators := stripSeparators(name)
 	for _, s := range x.spellings[letters] {
 		if s.accepts(digitSeparators) {
@@ -149,7 +149,7 @@ func (x *Index) respell(name string) string {
 	}
 
 	if suffix := x.suffix.FindString(name); suffix != "" {
-		if stem := x.respell(strings.TrimSuffix(name, suffix)); stem != "" {
+		if stem := x.canonicalName(strings.TrimSuffix(name, suffix)); stem != "" {
 			return stem + suffix
 		}
 	}
@@ -168,7 +168,7 @@ func (x *Index) Match(text string) (name string, exact bool) {
 			break
 		}
 
-		name = x.respellInAnyOrder(part)
+		name = x.canonicalNameInAnyOrder(part)
 		exact = name != "" && i == len(parts)-1
 		if name == "" {
 			name = x.findEmbeddedName(part)
@@ -202,7 +202,7 @@ func (x *Index) findEmbeddedName(text string) string {
 	words := strings.Split(text, "-")
 	for n := len(words) - 1; n > 0; n-- {
 		for first := 0; first+n <= len(words); first++ {
-			name := x.respell(strings.Join(words[first:first+n], "-"))
+			name := x.canonicalName(strings.Join(words[first:first+n], "-"))
 			others := strings.Join(slices.Concat(words[:first], words[first+n:]), "-")
 			if sizePattern().MatchString(name) && x.isCoveredBy(others, "") {
 				return name
@@ -252,7 +252,7 @@ func (x *Index) Nearest(text string) []string {
 	for i, name := range x.names {
 		isRelated := false
 		score := 0
-		for _, word := range x.wordsOfName[i] {
+		for _, word := range x.tokensOfName[i] {
 			switch {
 			case !slices.Contains(queryTokens, word):
 				score--

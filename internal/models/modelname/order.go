@@ -18,10 +18,10 @@ const (
 
 // moveEndings moves the words of a dashed name that belong to a group of [endingPattern], from the given one on, to its
 // end.
-func moveEndings(name string, first int) string {
+func moveEndings(name string, firstGroup int) string {
 	rank := func(word string) int {
 		if groups := endingPattern().FindStringSubmatch(word); groups != nil {
-			return slices.Index(groups[first:], word)
+			return slices.Index(groups[firstGroup:], word)
 		}
 		return -1
 	}
@@ -32,12 +32,12 @@ func moveEndings(name string, first int) string {
 	return strings.Join(words, "-")
 }
 
-// respellInAnyOrder is [Index.respell] for a name whose endings may stand anywhere.
-func (x *Index) respellInAnyOrder(name string) string {
-	respell := func(text string) string { return x.respell(recipePattern().ReplaceAllString(text, "$1")) }
+// canonicalNameInAnyOrder is [Index.canonicalName] for a name whose endings may stand anywhere.
+func (x *Index) canonicalNameInAnyOrder(name string) string {
+	lookUp := func(text string) string { return x.canonicalName(recipePattern().ReplaceAllString(text, "$1")) }
 	return cmp.Or(
-		respell(name),
-		respell(moveEndings(name, firstFormatGroup)),
-		respell(moveEndings(name, firstEndingGroup)),
+		lookUp(name),
+		lookUp(moveEndings(name, firstFormatGroup)),
+		lookUp(moveEndings(name, firstEndingGroup)),
 	)
 }

@@ -17,9 +17,9 @@ var hiddenSizes = []int{2048, 2560, 3072, 4096, 5120, 6144, 7168, 8192}
 // FitsDeepEP reports whether the low-latency kernels run a model with experts under an engine. vLLM pads the hidden
 // size to the next that they have (maybe_roundup_layer_hidden_size), and 3,072 is there for the padded gpt-oss.
 func FitsDeepEP(m *arch.Model, backend string) bool {
-	f := m.Routed()
-	next, exact := slices.BinarySearch(hiddenSizes, f.ExpertInput(m.Hidden))
+	experts := m.Routed()
+	next, exact := slices.BinarySearch(hiddenSizes, experts.ExpertInput(m.Hidden))
 	pads := backend != "sglang" || m.Type == "gpt_oss"
 	hasKernel := exact || (pads && next < len(hiddenSizes))
-	return f.TopK <= maxActiveExperts && hasKernel
+	return experts.TopK <= maxActiveExperts && hasKernel
 }

@@ -67,27 +67,27 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 
 // loneTask returns a task that ends with a call of the miss's lengths. If the miss could reuse a prefix, an
 // earlier call puts that prefix into the cache.
-func loneTask(id string, m *misses.Miss) *trace.Task {
+func loneTask(id string, miss *misses.Miss) *trace.Task {
 	const settleMs = 100 // so that no pass of an earlier call is in flight
 	prompt, onFirstRank :=
-		token.Stream(token.Identity(id), int(m.Input)),
+		token.Stream(token.Identity(id), int(miss.Input)),
 		&trace.Details{DPRank: new(int32(0))}
 	call := trace.Node{
-		ID: id, Input: prompt, InputTokens: m.Input, OutputTokens: max(m.Output, 1),
+		ID: id, Input: prompt, InputTokens: miss.Input, OutputTokens: max(miss.Output, 1),
 		Extends: -1, NotBeforeMs: settleMs, Details: onFirstRank,
 	}
-	if m.Images != nil {
+	if miss.Images != nil {
 		call.Details = &trace.Details{
 			DPRank:      onFirstRank.DPRank,
-			Images:      m.Images.Count,
-			ImageTokens: m.Images.Tokens,
+			Images:      miss.Images.Count,
+			ImageTokens: miss.Images.Tokens,
 		}
 	}
 
-	t := &trace.Task{ID: id, ReleaseMs: trace.Untimed()}
+	task := &trace.Task{ID: id, ReleaseMs: trace.Untimed()}
 
-	if prefixTokens := m.Reusable(); prefixTokens > 0 && prefixTokens < m.Input {
-		t.Nodes = []trace.Node{{
+	if prefixTokens := miss.Reusable(); prefixTokens > 0 && prefixTokens < miss.Input {
+		task.Nodes = []trace.Node{{
 			ID:           "before " + id,
 			Input:        prompt.Extend(int(prefixTokens)+1, nil),
 			InputTokens:  prefixTokens + 1,
@@ -98,25 +98,25 @@ func loneTask(id string, m *misses.Miss) *trace.Task {
 		call.After = []trace.Edge{{From: 0, DelayMs: settleMs}}
 	}
 
-	t.Nodes = append(t.Nodes, call)
-	return t
+	task.Nodes = append(task.Nodes, call)
+	return task
 }
 
 // idlePlan returns the plan that plays one task at a time on one instance of each of a bucket's pools.
 func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 	var pools []run.Pool
-	for _, p := range plan.Pools {
-		if p.Bucket != bucket {
+	for _, pool := range plan.Pools {
+		if pool.Bucket != bucket {
 			continue
 		}
 
-		deployment, err := p.With(func(e *engine.Settings, l *latency.Settings) {
+		deployment, err := pool.With(func(e *engine.Settings, l *latency.Settings) {
 			if l.Experts != nil { // Synthetic calls have no recorded expert ids.
 				l.Experts = new(*l.Experts)
 				l.Experts.IDs = nil
 			}
 			e.EnablePrefixCaching = e.EnablePrefixCaching || e.Layout == nil
-			if p.IndependentRanks() {
+			if pool.IndependentRanks() {
 				e.DPSize = 1
 			}
 		})
@@ -126,7 +126,7 @@ func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 
 		idlePool := run.FixedPool(1, deployment.Engine, nil)
 		idlePool.Deployment = deployment
-		idlePool.Role = p.Role
+		idlePool.Role = pool.Role
 		pools = append(pools, idlePool)
 	}
 

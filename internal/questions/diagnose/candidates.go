@@ -28,8 +28,8 @@ type candidate struct {
 
 func newCandidate(settings ...setting) candidate { return candidate{settings: settings} }
 
-func (c candidate) withTradeoff(price string) candidate {
-	c.tradeoff = price
+func (c candidate) withTradeoff(tradeoff string) candidate {
+	c.tradeoff = tradeoff
 	return c
 }
 
@@ -105,7 +105,7 @@ func (d *diagnoser) candidates() (list []candidate) {
 
 	// Also resize the other pool of a bottleneck's bucket, so that the table shows whether prefill or decode is short.
 	for _, p := range pools {
-		inSameBucket := func(s *tunablePool) bool { return s.Bucket == p.Bucket }
+		inSameBucket := func(bottleneck *tunablePool) bool { return bottleneck.Bucket == p.Bucket }
 		if !slices.Contains(bottlenecks, p) && slices.ContainsFunc(bottlenecks, inSameBucket) {
 			add(p, p.sizeCandidates())
 		}
@@ -178,8 +178,8 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 // that fit, or with fp8. The pools of a prefill/decode pair must agree on the format, so transferCandidates changes
 // theirs.
 func (p *tunablePool) kvCacheCandidates() (list []candidate) {
-	e := &p.Engine
-	if !e.EnablePrefixCaching && p.Role != metrics.DecodePool {
+	engine := &p.Engine
+	if !engine.EnablePrefixCaching && p.Role != metrics.DecodePool {
 		list = append(list, newCandidate(newSetting(p.scopedKey("engine.enable_prefix_caching"), true)))
 	}
 
@@ -188,15 +188,15 @@ func (p *tunablePool) kvCacheCandidates() (list []candidate) {
 	}
 
 	const usualUtilization = 0.9
-	if e.GPUMemoryUtilization < usualUtilization && p.UnderVLLM() {
+	if engine.GPUMemoryUtilization < usualUtilization && p.UnderVLLM() {
 		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.GPUMemoryUtilization), usualUtilization)))
 	}
 
 	// The cache is well below what fits. If SGLang's max_total_tokens is what caps the cache, raise that key instead.
-	if fittingBlocks := p.Memory.Blocks; float64(e.NumGPUBlocks) < usualUtilization*float64(fittingBlocks) {
+	if fittingBlocks := p.Memory.Blocks; float64(engine.NumGPUBlocks) < usualUtilization*float64(fittingBlocks) {
 		largerCache := newSetting(p.scopedKey(tunable.Blocks), fittingBlocks)
-		if maxTokens := e.SGLang.MaxTotalTokens; maxTokens != nil && *maxTokens/e.BlockSize == e.NumGPUBlocks {
-			largerCache = newSetting(p.scopedKey("engine.sglang.max_total_tokens"), fittingBlocks*e.BlockSize)
+		if maxTokens := engine.SGLang.MaxTotalTokens; maxTokens != nil && *maxTokens/engine.BlockSize == engine.NumGPUBlocks {
+			largerCache = newSetting(p.scopedKey("engine.sglang.max_total_tokens"), fittingBlocks*engine.BlockSize)
 		}
 		list = append(list, newCandidate(largerCache))
 	}

@@ -234,42 +234,42 @@ func (d *diagnoser) refitBlocks(after, before *tunablePool) []setting {
 }
 
 // repairSettings returns a lower max_num_seqs or a shorter max_model_len with which the i-th pool starts after the
-// settings, or nil. The context still holds every call, and a max_num_seqs that the settings choose stays. p is
+// settings, or nil. The context still holds every call, and a max_num_seqs that the settings choose stays. original is
 // that pool in the unchanged run.
-func (d *diagnoser) repairSettings(settings []setting, i int, p *tunablePool) []setting {
+func (d *diagnoser) repairSettings(settings []setting, i int, original *tunablePool) []setting {
 	limits := func(sequences, context int) (list []setting) {
 		if sequences > 0 {
-			list = append(list, newSetting(p.scopedKey(tunable.MaxNumSeqs), sequences))
+			list = append(list, newSetting(original.scopedKey(tunable.MaxNumSeqs), sequences))
 		}
 		if context > 0 {
-			list = append(list, newSetting(p.scopedKey(tunable.MaxModelLen), context))
+			list = append(list, newSetting(original.scopedKey(tunable.MaxModelLen), context))
 		}
 		return list
 	}
 	setsKey := func(key string) bool {
-		return slices.ContainsFunc(settings, func(s setting) bool { return s.key == p.scopedKey(key) })
+		return slices.ContainsFunc(settings, func(s setting) bool { return s.key == original.scopedKey(key) })
 	}
 
-	r := sweep.Repair{
+	repair := sweep.Repair{
 		FixedSequences: setsKey(tunable.MaxNumSeqs),
-		Context:        p.modelContextLen(),
-		LongestCall:    d.maxTokensByBucket[p.Bucket],
+		Context:        original.modelContextLen(),
+		LongestCall:    d.maxTokensByBucket[original.Bucket],
 	}
-	if p.Engine.MaxModelLen != nil && !setsKey(tunable.MaxModelLen) {
-		r.Context = *p.Engine.MaxModelLen
+	if original.Engine.MaxModelLen != nil && !setsKey(tunable.MaxModelLen) {
+		repair.Context = *original.Engine.MaxModelLen
 	}
-	r.Start = func(sequences, context int) *run.Pool {
+	repair.Start = func(sequences, context int) *run.Pool {
 		return startablePool(d.resolve(mergeSettings(settings, limits(sequences, context))), i)
 	}
 
-	sequences, context, _ := r.Limits() // both are 0 if nothing helps
+	sequences, context, _ := repair.Limits() // both are 0 if nothing helps
 	return limits(sequences, context)
 }
 
 // mergeSettings returns settings with later ones, which replace those of the same key.
-func mergeSettings(settings, later []setting) []setting {
+func mergeSettings(settings, overrides []setting) []setting {
 	merged := slices.Clone(settings)
-	for _, s := range later {
+	for _, s := range overrides {
 		if i := slices.IndexFunc(merged, func(o setting) bool { return o.key == s.key }); i >= 0 {
 			merged[i] = s
 		} else {

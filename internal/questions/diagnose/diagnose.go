@@ -87,24 +87,24 @@ type diagnoser struct {
 
 // Run diagnoses the run in a folder. If ctx ends, the result has the cause and the trials so far.
 func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
-	r, err := misses.Read(dir, opts.Target)
+	storedRun, err := misses.Read(dir, opts.Target)
 	if err != nil {
 		return nil, err
 	}
 
 	var runSLO *metrics.SLA
-	if g := r.Summary.Goodput; g != nil {
+	if g := storedRun.Summary.Goodput; g != nil {
 		runSLO = &g.SLA
 	}
-	d := &diagnoser{options: opts, run: r, Diagnosis: &Diagnosis{
-		Target:  r.Target,
+	d := &diagnoser{options: opts, run: storedRun, Diagnosis: &Diagnosis{
+		Target:  storedRun.Target,
 		Attain:  cmp.Or(opts.Attain, runSLO.Share()),
 		Changes: []*Change{},
 		Pairs:   []*Change{},
 		Notes:   []string{},
 		runDir:  dir,
 	}}
-	d.Findings.Join(r.Summary.Findings...)
+	d.Findings.Join(storedRun.Summary.Findings...)
 	d.setAdviceFlags()
 
 	if err := d.findCause(ctx); err != nil {
@@ -112,7 +112,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	}
 
 	// Trials need a cause and the trace, and none starts after an interrupt.
-	switch offered := r.Summary.Accounting.Offered; {
+	switch offered := storedRun.Summary.Accounting.Offered; {
 	case d.Cause == nil || !d.hasTrace || ctx.Err() != nil:
 	case opts.MostCalls > 0 && offered > opts.MostCalls:
 		d.addNote("The run has more than %s requests, so no change was tried: reprise explain %s does that.",
@@ -182,20 +182,20 @@ func (d *diagnoser) preferSameGPUs() {
 // setAdviceFlags builds the flags for the advised commands. They repeat what the run's folder does not hold: the target
 // and the trace that the caller gave, or the assumed bound on TTFT if there was no target.
 func (d *diagnoser) setAdviceFlags() {
-	o := &d.options
-	for _, targets := range o.SLO {
+	opts := &d.options
+	for _, targets := range opts.SLO {
 		d.inputFlags += " --slo " + shell.Quote(targets)
 	}
 	if d.run.Assumed() && d.Target.TTFTMs != nil && *d.Target.TTFTMs < math.MaxFloat64 {
 		d.inputFlags += fmt.Sprintf(" --slo 'ttft<=%.3fms'", math.Ceil(1000**d.Target.TTFTMs)/1000)
 	}
-	for _, path := range o.Trace {
+	for _, path := range opts.Trace {
 		d.inputFlags += " --trace " + shell.Quote(path)
 	}
 
 	// The new target replaces the run's, so an attainment that the new target does not imply needs a flag of its own.
-	differsFromTarget := o.Target != nil && d.Attain != o.Target.Share()
-	if o.Attain > 0 || differsFromTarget {
+	differsFromTarget := opts.Target != nil && d.Attain != opts.Target.Share()
+	if opts.Attain > 0 || differsFromTarget {
 		d.attainFlag = fmt.Sprintf(" --attain %.6g%%", 100*d.Attain)
 	}
 }
@@ -207,11 +207,11 @@ func (d *diagnoser) addNote(format string, args ...any) {
 // findCause fills in the explanation. An interrupt stops only the simulations that recover the played trace, so
 // that the user still gets a cause.
 func (d *diagnoser) findCause(ctx context.Context) error {
-	r := d.run
+	storedRun := d.run
 
 	// Without a miss, no evidence is needed. Limits on whole tasks are only checked below.
-	if !r.Target.BoundsTasks() && !r.AnyMissed() {
-		d.Explanation = r.Explain(nil)
+	if !storedRun.Target.BoundsTasks() && !storedRun.AnyMissed() {
+		d.Explanation = storedRun.Explain(nil)
 		d.addVerdictNotes()
 		return nil
 	}
@@ -221,10 +221,10 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 		return err
 	}
 
-	if played.Alone == nil && r.Target.Slowdown != nil {
+	if played.Alone == nil && storedRun.Target.Slowdown != nil {
 		d.addNote("The slowdown SLO was left out, because the task times on an idle fleet are unknown.")
 	}
-	if err := r.JudgeTasks(played.Alone); err != nil {
+	if err := storedRun.JudgeTasks(played.Alone); err != nil {
 		return err
 	}
 
@@ -232,14 +232,14 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 		return err
 	}
 
-	sample := r.Misses()
+	sample := storedRun.Misses()
 	if d.runPoint != nil {
 		if err := d.runAlone(sample); err != nil {
 			return err
 		}
 	}
 
-	d.Explanation = r.Explain(sample)
+	d.Explanation = storedRun.Explain(sample)
 	d.addVerdictNotes()
 	return nil
 }

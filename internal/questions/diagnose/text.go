@@ -55,15 +55,15 @@ func (d *Diagnosis) Tables() (tables []Table) {
 
 func (d *Diagnosis) table(heading string, changes []*Change) Table {
 	allHavePrices := !slices.ContainsFunc(changes, func(c *Change) bool { return c.USDPerHour == nil })
-	t := Table{Head: []string{heading, "GPUs"}}
+	table := Table{Head: []string{heading, "GPUs"}}
 	if allHavePrices {
-		t.Head = append(t.Head, "$/h")
+		table.Head = append(table.Head, "$/h")
 	}
 	attainment := "attainment"
 	if d.Target.OwnTargets() != nil {
 		attainment = "lowest class"
 	}
-	t.Head = append(t.Head, attainment, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
+	table.Head = append(table.Head, attainment, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
 
 	for _, c := range changes {
 		cells := []string{human.Short(c.GPUs)}
@@ -76,7 +76,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		} else if c.verdict == slo.Unreached {
 			meets = "load not reached"
 		}
-		t.Rows = append(t.Rows, Row{
+		table.Rows = append(table.Rows, Row{
 			c,
 			append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)), meets),
 		})
@@ -86,9 +86,9 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 	if slices.ContainsFunc(changes, func(c *Change) bool {
 		return !c.Meets && c.verdict != slo.Unreached && c.Lowest >= d.Attain
 	}) {
-		t.Notes = append(t.Notes, "A change also misses if the fleet cannot keep up with the load.")
+		table.Notes = append(table.Notes, "A change also misses if the fleet cannot keep up with the load.")
 	}
-	return t
+	return table
 }
 
 // Advice says what to do next, and with which command. The command names the run as dir. Both results are "" if no

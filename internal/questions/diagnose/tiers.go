@@ -51,7 +51,7 @@ func (d *diagnoser) tierCandidates() (list []candidate) {
 	if gbps := float64(cache.L1GBps); cache.Host() &&
 		!plan.DerivesHostGBps &&
 		!math.IsInf(gbps, 1) &&
-		slowerThanLink(plan, linkSpeedup*gbps) {
+		withinHostBandwidth(plan, linkSpeedup*gbps) {
 		list = append(list, newCandidate(newSetting(section+"l1_gbps", linkSpeedup*gbps)).
 			withTradeoff("a CPU offload cache that loads four times as fast"))
 	}
@@ -109,8 +109,8 @@ func (d *diagnoser) storeCandidates() (list []candidate) {
 	return append(list, newCandidate(newSetting(section, "null")))
 }
 
-// slowerThanLink reports whether the GPUs of every rank can read host memory at a rate, in GB/s.
-func slowerThanLink(plan *run.Plan, gbps float64) bool {
+// withinHostBandwidth reports whether the GPUs of every rank can read host memory at a rate, in GB/s.
+func withinHostBandwidth(plan *run.Plan, gbps float64) bool {
 	return !slices.ContainsFunc(plan.Pools, func(p run.Pool) bool {
 		return p.HostGBps() > 0 && gbps > p.HostGBps()
 	})

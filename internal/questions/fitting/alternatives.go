@@ -34,13 +34,13 @@ var olderPresets = map[string][]string{
 // alternativeConfigs returns the configurations that are easily mistaken for the user's, and the usual reasons for a
 // slow server. Fits and checks both try them. An engine's log has no loads.
 func (f *measuredFleet) alternativeConfigs(loads []*measurement.Load) []similarConfig {
-	e := &f.plan.Pools[0].Engine
+	engine := &f.plan.Pools[0].Engine
 	configs := append(f.nearbyConfigs(), similarConfig{
 		name:  "no CUDA graphs",
 		key:   "latency.max_cudagraph_capture_size",
 		value: 0,
 	})
-	for _, preset := range olderPresets[e.Backend] {
+	for _, preset := range olderPresets[engine.Backend] {
 		configs = append(configs, similarConfig{name: preset + " or older", key: "latency.engine", value: preset})
 	}
 
@@ -51,7 +51,7 @@ func (f *measuredFleet) alternativeConfigs(loads []*measurement.Load) []similarC
 			value: n / 2,
 		})
 	}
-	if e.EnablePrefixCaching && assumesHits(loads) {
+	if engine.EnablePrefixCaching && assumesHits(loads) {
 		configs = append(configs, similarConfig{
 			name:  "no prefix caching",
 			key:   "engine.enable_prefix_caching",
@@ -79,18 +79,18 @@ func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 		return
 	}
 
-	c, err := f.checkLoads(ctx, f.loads, nil)
+	check, err := f.checkLoads(ctx, f.loads, nil)
 	var leadingFindings metrics.Findings
 	switch {
 	case err != nil: // the fit's own verdict stands
-	case c.ImageAdvice() != "" && outcome.Refusal != nil:
-		outcome.Refusal = c.unstatedImagesError()
+	case check.ImageAdvice() != "" && outcome.Refusal != nil:
+		outcome.Refusal = check.unstatedImagesError()
 		outcome.Findings = nil // they blame the server for the same misfit
-	case c.ImageAdvice() != "":
-		leadingFindings.Add("description_in_doubt", "%s", c.ImageAdvice())
-	case ttftIsSuspect && len(c.Alternatives) > 0:
+	case check.ImageAdvice() != "":
+		leadingFindings.Add("description_in_doubt", "%s", check.ImageAdvice())
+	case ttftIsSuspect && len(check.Alternatives) > 0:
 		var names []string
-		for _, a := range c.Alternatives {
+		for _, a := range check.Alternatives {
 			names = append(names, fmt.Sprintf("%s (%s)", a.Name, a.Setting))
 		}
 		leadingFindings.Add("description_in_doubt",
@@ -104,12 +104,12 @@ func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 // max_num_seqs, it keeps the closest. A slower host for images comes first, because that time is only assumed, whereas
 // the others contradict the user's configuration.
 func (c *Check) findAlternatives(ctx context.Context, configs []similarConfig) {
-	limits := c.fittingAlternatives(ctx, c.batchLimitConfigs())
+	limits := c.matchingAlternatives(ctx, c.batchLimitConfigs())
 	c.Alternatives = append(append(c.Alternatives, limits[:min(1, len(limits))]...),
-		c.fittingAlternatives(ctx, configs)...)
+		c.matchingAlternatives(ctx, configs)...)
 	c.Alternatives = append(c.Alternatives, c.unstatedImages(ctx)...)
 	slices.SortStableFunc(c.Alternatives, byMisfit)
-	c.Alternatives = slices.Insert(c.Alternatives, 0, c.fittingAlternatives(ctx, c.slowerHostConfigs(ctx))...)
+	c.Alternatives = slices.Insert(c.Alternatives, 0, c.matchingAlternatives(ctx, c.slowerHostConfigs(ctx))...)
 }
 
 func byMisfit(a, b Alternative) int { return cmp.Compare(a.misfit, b.misfit) }
@@ -139,8 +139,8 @@ func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 	return configs
 }
 
-// fittingAlternatives returns the configurations that fit every load, the closest first.
-func (c *Check) fittingAlternatives(ctx context.Context, configs []similarConfig) (alternatives []Alternative) {
+// matchingAlternatives returns the configurations that fit every load, the closest first.
+func (c *Check) matchingAlternatives(ctx context.Context, configs []similarConfig) (alternatives []Alternative) {
 	for _, similar := range configs {
 		other, err := c.servers.withSettings(similar.assignment())
 		if err != nil { // the model cannot run with this setting
@@ -151,7 +151,7 @@ func (c *Check) fittingAlternatives(ctx context.Context, configs []similarConfig
 			Setting: fmt.Sprint(similar.key, "=", similar.value),
 			servers: other,
 		}
-		if a.fits(ctx, c) {
+		if a.evaluate(ctx, c) {
 			alternatives = append(alternatives, a)
 		}
 	}
@@ -159,10 +159,10 @@ func (c *Check) fittingAlternatives(ctx context.Context, configs []similarConfig
 	return alternatives
 }
 
-// fits reports whether the alternative explains every load, and adds up in a.misfit how far the metrics are off. A
+// evaluate reports whether the alternative explains every load, and adds up in a.misfit how far the metrics are off. A
 // wider range alone is no better fit, so an alternative that is to explain a speed must also predict it within 30 %,
 // and better than the user's configuration.
-func (a *Alternative) fits(ctx context.Context, c *Check) bool {
+func (a *Alternative) evaluate(ctx context.Context, c *Check) bool {
 	const maxRatio, minGain = 1.3, 1.05
 	const batchWeight = 4 // the throughput tells the batch size best
 	for _, original := range slices.Backward(c.Loads) {

@@ -34,19 +34,19 @@ type Check struct {
 
 // CheckSpeed reads measurements as [PrepareCorrection] does, and simulates their loads.
 func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace measurement.Pace) (*Check, error) {
-	p, err := prepareLoads(base, paths, pace, true)
+	prepared, err := prepareLoads(base, paths, pace, true)
 	if err != nil {
 		return nil, err
 	}
-	return p.servers.checkLoads(ctx, p.loads, p.Findings)
+	return prepared.servers.checkLoads(ctx, prepared.loads, prepared.Findings)
 }
 
 // checkLoads compares loads with their simulations on the servers. findings are those of the loads' files.
 func (f *measuredFleet) checkLoads(
 	ctx context.Context, loads []*measurement.Load, findings metrics.Findings,
 ) (*Check, error) {
-	c := &Check{Normal: true, Alternatives: []Alternative{}, Findings: findings, servers: f}
-	c.Server = f.plan.Pools[0].DescribeServer()
+	check := &Check{Normal: true, Alternatives: []Alternative{}, Findings: findings, servers: f}
+	check.Server = f.plan.Pools[0].DescribeServer()
 	for _, l := range loads {
 		speed, err := f.speedAt(ctx, l)
 		if err != nil {
@@ -55,40 +55,40 @@ func (f *measuredFleet) checkLoads(
 		if l.Benchmark {
 			speed.Traffic = l.Traffic(speed.cachedFraction, f.routesAtRandom(l))
 		}
-		c.Loads = append(c.Loads, speed)
-		c.Normal = c.Normal && speed.Normal
-		c.addLoadFindings(speed)
+		check.Loads = append(check.Loads, speed)
+		check.Normal = check.Normal && speed.Normal
+		check.addLoadFindings(speed)
 	}
 
-	slices.SortStableFunc(c.Loads, func(a, b *Speed) int {
+	slices.SortStableFunc(check.Loads, func(a, b *Speed) int {
 		return a.Load.Pace.Load().Compare(b.Load.Pace.Load())
 	})
-	if !c.Normal && !c.Focus().Stalled { // no configuration explains a pause
-		c.findAlternatives(ctx, f.alternativeConfigs(loads))
+	if !check.Normal && !check.Focus().Stalled { // no configuration explains a pause
+		check.findAlternatives(ctx, f.alternativeConfigs(loads))
 	}
-	return c, ctx.Err()
+	return check, ctx.Err()
 }
 
 // addLoadFindings adds the findings that limit the verdict on a load.
-func (c *Check) addLoadFindings(s *Speed) {
-	l := s.Load
-	c.servers.compareServer(l, &c.Findings)
-	c.Findings.Join(l.Figures.Findings()...)
-	c.Findings.Join(s.imageFindings...)
-	c.Findings.Join(run.Unmeasured(c.servers.plan, int64(l.Figures.InputTokens))...)
+func (c *Check) addLoadFindings(speed *Speed) {
+	load := speed.Load
+	c.servers.compareServer(load, &c.Findings)
+	c.Findings.Join(load.Figures.Findings()...)
+	c.Findings.Join(speed.imageFindings...)
+	c.Findings.Join(run.Unmeasured(c.servers.plan, int64(load.Figures.InputTokens))...)
 
-	if l.Doubt.Text != "" {
-		c.Findings.Add("times_in_doubt", "In %s, %s", l.Name, l.Doubt.Message().OneLine())
+	if load.Doubt.Text != "" {
+		c.Findings.Add("times_in_doubt", "In %s, %s", load.Name, load.Doubt.Message().OneLine())
 	}
-	if c.servers.speculativeConfig() == nil && l.Drafts.ChunkTokens > measurement.SpeculativeChunkTokens {
+	if c.servers.speculativeConfig() == nil && load.Drafts.ChunkTokens > measurement.SpeculativeChunkTokens {
 		c.Findings.Add("description_in_doubt",
 			"The tokens of %s came %.1f at a time. If its server used speculative decoding, %s.",
-			l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
+			load.Name, load.Drafts.ChunkTokens, describeDraftsAdvice)
 	}
-	if s.TTFT.hasPosition(Below) && !l.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching {
+	if speed.TTFT.hasPosition(Below) && !load.Shares && c.servers.plan.Pools[0].Engine.EnablePrefixCaching {
 		c.Findings.Add("reuse_differs",
 			"The TTFT of %s is below its range. Prompts hit the prefix cache when a benchmark is repeated, which also lowers TPOT: "+
-				"measure again with another seed, or state --shared-prefix.", l.Name)
+				"measure again with another seed, or state --shared-prefix.", load.Name)
 	}
 }
 
@@ -107,10 +107,10 @@ func (f *measuredFleet) passRange(l *measurement.Load) (r calibration.Range, ok 
 
 // speedAt simulates a load. The range of TPOT is that of published runs. Queues amplify a small change of speed, so
 // the other ranges also cover simulations whose passes are at either end of that range, in each sample of arrivals.
-func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Speed, error) {
-	passRange, hasRange := f.passRange(l)
+func (f *measuredFleet) speedAt(ctx context.Context, load *measurement.Load) (*Speed, error) {
+	passRange, hasRange := f.passRange(load)
 	ttftRange, _ := run.RangeOf(
-		f.plan, calibration.TTFT, int64(l.Figures.InputTokens), l.HasImages())
+		f.plan, calibration.TTFT, int64(load.Figures.InputTokens), load.HasImages())
 	if !hasRange {
 		return nil, errNoRange
 	}
@@ -118,10 +118,10 @@ func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Spee
 	var fast, usual, slow simulatedLoad
 	for i, result := range []*simulatedLoad{&fast, &usual, &slow} {
 		factor, servers := []float64{passRange.Low, 1, passRange.High}[i], f
-		if l.HasImages() { // the host may be as far off as the passes
+		if load.HasImages() { // the host may be as far off as the passes
 			servers = f.withImageMs(factor * f.imageMs())
 		}
-		simulated, err := servers.simulateLoads(ctx, []*measurement.Load{l}, onlyFactor(factor))
+		simulated, err := servers.simulateLoads(ctx, []*measurement.Load{load}, onlyFactor(factor))
 		if err != nil {
 			return nil, err
 		}
@@ -129,7 +129,7 @@ func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Spee
 	}
 
 	expected := usual.medians
-	speed := &Speed{Load: l, Name: l.Name, cachedFraction: usual.cachedFraction}
+	speed := &Speed{Load: load, Name: load.Name, cachedFraction: usual.cachedFraction}
 	f.addImageFindings(&usual, &speed.imageFindings)
 
 	ttftsMs := slices.Concat(
@@ -142,31 +142,31 @@ func (f *measuredFleet) speedAt(ctx context.Context, l *measurement.Load) (*Spee
 		fast.partTTFTsMs,
 		slow.partTTFTsMs,
 	)
-	speed.TTFT = newExpectation(l.Medians.TTFTMs, expected.TTFTMs, slices.Min(ttftsMs), slices.Max(ttftsMs))
-	if primaryMetric(l).name == tpot.name {
+	speed.TTFT = newExpectation(load.Medians.TTFTMs, expected.TTFTMs, slices.Min(ttftsMs), slices.Max(ttftsMs))
+	if primaryMetric(load).name == tpot.name {
 		speed.TPOT = newExpectation(
-			l.Medians.TPOTMs,
+			load.Medians.TPOTMs,
 			expected.TPOTMs,
 			passRange.Low*expected.TPOTMs,
 			passRange.High*expected.TPOTMs,
 		)
 	} else {
-		speed.E2E = newExpectation(l.Medians.E2EMs, expected.E2EMs,
+		speed.E2E = newExpectation(load.Medians.E2EMs, expected.E2EMs,
 			fast.medians.E2EMs, slow.medians.E2EMs+usualScatterMs)
 	}
 
 	// A benchmark with a request rate sampled other arrivals than the simulation, so its throughput gets more slack,
 	// the fewer requests it has.
 	slack := 1 + searchTolerance
-	if hasRandomArrivals := l.Parts[0].Arrival.Rate != nil; hasRandomArrivals {
-		slack = 1 + 2/math.Sqrt(float64(l.Measured))
+	if hasRandomArrivals := load.Parts[0].Arrival.Rate != nil; hasRandomArrivals {
+		slack = 1 + 2/math.Sqrt(float64(load.Measured))
 	}
 	speed.Throughput = newExpectation(
-		l.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
+		load.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
 
 	_, primary := speed.Primary()
 	if primary == nil {
-		return nil, errNoSimulatedTime.At(l.Name)
+		return nil, errNoSimulatedTime.At(load.Name)
 	}
 	speed.setVerdicts(expected.TTFTMs - usual.queueMs)
 	speed.allowForTail()

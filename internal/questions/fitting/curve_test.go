@@ -70,7 +70,7 @@ func TestLoadsRepeatEachOtherIfTheirPaceAndTheirSimulationsDo(t *testing.T) {
 	f := &fitter{loads: []*measurement.Load{{}, {}, {}, {}, {Pace: measurement.Pace{Rate: 1}}}}
 	all := []simulatedLoad{{medians: times(100, 10)}, {medians: times(124, 10.2)}, {medians: times(126, 10)}, {medians: times(100, 10.4)}, {medians: times(100, 10)}}
 	for i := range all {
-		want.Same(t, i, f.sameLoad(all, 0, i), i < 2)
+		want.Same(t, i, f.isSameLoad(all, 0, i), i < 2)
 	}
 }
 

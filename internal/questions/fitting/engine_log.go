@@ -77,20 +77,20 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := resolveFleet(base)
+	servers, err := resolveFleet(base)
 	if err != nil {
 		return nil, err
 	}
 
-	l := &LoggedServer{
+	logged := &LoggedServer{
 		log:      log,
-		servers:  s,
-		Findings: slices.Concat(s.plan.Findings, LogFindings(log)),
+		servers:  servers,
+		Findings: slices.Concat(servers.plan.Findings, LogFindings(log)),
 	}
-	differences, err := s.resolvedConfig.Differences(serverinfo.OfLog(log))
-	WarnOfDifferences(log.Name, differences, &l.Findings)
-	if limit := l.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && s.featureHidingSpeed(log) == "" {
-		l.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
+	differences, err := servers.resolvedConfig.Differences(serverinfo.OfLog(log))
+	WarnOfDifferences(log.Name, differences, &logged.Findings)
+	if limit := logged.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && servers.featureHidingSpeed(log) == "" {
+		logged.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
 			log.Name,
 			log.MostRunning,
 			limit,
@@ -98,11 +98,11 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
 	}
 
 	log.Classify(
-		cmp.Or(log.CacheTokens, float64(l.Pool().Longest())),
-		float64(l.Pool().Engine.BlockSize),
+		cmp.Or(log.CacheTokens, float64(logged.Pool().Longest())),
+		float64(logged.Pool().Engine.BlockSize),
 	)
-	l.Speed, l.NoSpeed = s.logSpeed(log)
-	return l, err
+	logged.Speed, logged.NoSpeed = servers.logSpeed(log)
+	return logged, err
 }
 
 // LogFindings names the parts of a log that are not used.
@@ -162,25 +162,25 @@ func (l *LoggedServer) Alone(engine *enginelog.Source) (*config.Base, error) {
 
 // Check judges the TPOT, of any engine that is [LoggedServer.Slowest]. It has no load if the log does not show the speed.
 func (l *LoggedServer) Check() (*Check, error) {
-	c := &Check{
+	check := &Check{
 		Server:       l.Pool().DescribeServer(),
 		Loads:        []*Speed{},
 		Alternatives: []Alternative{},
 		Findings:     l.Findings,
 	}
 	if l.Speed == nil {
-		return c, nil
+		return check, nil
 	}
 
 	speed := l.compareWithRange(l.servers, l.Speed.Of(l.Slowest()))
 	if speed == nil {
 		return nil, errNoRange
 	}
-	c.Loads = append(c.Loads, speed)
-	c.Findings.Join(run.Unmeasured(l.servers.plan, int64(l.Speed.meanContextTokens))...)
+	check.Loads = append(check.Loads, speed)
+	check.Findings.Join(run.Unmeasured(l.servers.plan, int64(l.Speed.meanContextTokens))...)
 
 	if speed.TPOT.hasPosition(Within) || l.Slowest() != nil { // no other configuration explains a single slow engine
-		return c, nil
+		return check, nil
 	}
 
 	// Offer each better configuration under which the logged TPOT would be normal.
@@ -189,19 +189,19 @@ func (l *LoggedServer) Check() (*Check, error) {
 		logged := *l.Speed
 		logged.Factor = similar.factor
 		if s := l.compareWithRange(other, &logged); s != nil && s.TPOT.hasPosition(Within) {
-			c.Alternatives = append(c.Alternatives, Alternative{
+			check.Alternatives = append(check.Alternatives, Alternative{
 				Name:    similar.name,
 				Setting: fmt.Sprint(similar.key, "=", similar.value),
 				Speed:   s,
 			})
 		}
 	}
-	return c, nil
+	return check, nil
 }
 
 // compareWithRange compares a logged speed with the range of real servers. It returns nil if none is known.
-func (l *LoggedServer) compareWithRange(s *measuredFleet, logged *LogSpeed) *Speed {
-	passRange, hasRange := run.RangeOf(s.plan, calibration.TPOT, int64(logged.meanContextTokens), false)
+func (l *LoggedServer) compareWithRange(servers *measuredFleet, logged *LogSpeed) *Speed {
+	passRange, hasRange := run.RangeOf(servers.plan, calibration.TPOT, int64(logged.meanContextTokens), false)
 	if !hasRange {
 		return nil
 	}

@@ -158,10 +158,10 @@ type FactorError struct {
 func (e *FactorError) Unwrap() error { return e.error }
 
 // misfitError returns the error for a load whose primary metric stays off with the best correction.
-func misfitError(l *measurement.Load, best string, relativeError float64) error {
+func misfitError(l *measurement.Load, bestFit string, relativeError float64) error {
 	metric := primaryMetric(l).name
 	return usererr.New("with the best %s, the %s %s is still off by %s, so %s",
-		best, l.StatisticOf(metric), metric, human.Percent(relativeError), wrongConfigText).At(l.Name).
+		bestFit, l.StatisticOf(metric), metric, human.Percent(relativeError), wrongConfigText).At(l.Name).
 		Remedy("%s, and that all files are from the same servers.", checkConfigAdvice)
 }
 
@@ -195,17 +195,17 @@ func (f *fitter) worstLoad() (worst *measurement.Load, maxError float64) {
 // for the TPOT. A hidden prefix of a part of each prompt often escapes that test, and can make the factor 20 % too
 // low.
 func (f *fitter) warnOfCacheHits(i int, findings *metrics.Findings) {
-	l, simulated := f.loads[i], &f.simulatedLoads[i]
-	if math.Abs(l.Cached-simulated.cachedFraction) > maxCachedDifference {
+	load, simulated := f.loads[i], &f.simulatedLoads[i]
+	if math.Abs(load.Cached-simulated.cachedFraction) > maxCachedDifference {
 		findings.Add("reuse_differs",
 			"Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, which distorts the fitted speed: check the router and the size of the KV cache.",
-			human.Percent(l.Cached), l.Name, human.Percent(simulated.cachedFraction))
+			human.Percent(load.Cached), load.Name, human.Percent(simulated.cachedFraction))
 	}
 
 	// Look for hidden hits only if no reuse is known, the factor comes from the TPOT, and the servers cache prefixes.
-	if l.Shares ||
-		l.Cached > 0 ||
-		primaryMetric(l).name != tpot.name ||
+	if load.Shares ||
+		load.Cached > 0 ||
+		primaryMetric(load).name != tpot.name ||
 		!f.plan.Pools[0].Engine.EnablePrefixCaching {
 		return
 	}
@@ -213,7 +213,7 @@ func (f *fitter) warnOfCacheHits(i int, findings *metrics.Findings) {
 		findings.Add("reuse_differs",
 			"The prompts of %s were served faster than its TPOT suggests. If they hit the prefix cache, as when a benchmark is repeated, "+
 				"the fit mistakes that for speed: state --shared-prefix, or measure again with new prompts or with cached tokens reported. If not, check the GPU and the number formats.",
-			l.Name)
+			load.Name)
 	}
 }
 

@@ -49,7 +49,7 @@ func (c *Check) unstatedImages(ctx context.Context) []Alternative {
 			servers:     c.servers,
 			imageTokens: rule(sides[0], sides[1]),
 		}
-		if a.fits(ctx, c) {
+		if a.evaluate(ctx, c) {
 			alternatives = append(alternatives, a)
 		}
 	}

@@ -265,26 +265,26 @@ func fillFromSurroundingMinute(batches []*sampledBatch) {
 	}
 
 	for server, serverBatches := range byServer {
-		for i, b := range serverBatches {
+		for i, batch := range serverBatches {
 			end := min(len(serverBatches), i+(intervalsAfter+1)*server.Sources)
 			nearby := serverBatches[max(0, i-intervalsBefore*server.Sources):end]
 			minute := lists.Filter(nearby, func(n *sampledBatch) bool {
-				return math.Abs(n.At-b.At) <= (intervalsAfter+0.5)*b.Seconds
+				return math.Abs(n.At-batch.At) <= (intervalsAfter+0.5)*batch.Seconds
 			})
 
 			output := sumOf(minute, func(n *sampledBatch) float64 { return n.Output })
-			b.prefillPerOutputToken = sumOf(minute, func(n *sampledBatch) float64 { return n.prefillRate }) /
+			batch.prefillPerOutputToken = sumOf(minute, func(n *sampledBatch) float64 { return n.prefillRate }) /
 				max(output, 0.1)
 			if requests := sumOf(minute, func(n *sampledBatch) float64 { return n.Requests }); requests >= minRequests {
-				b.contextTokens = max(b.contextTokens,
-					b.Running*sumOf(minute, func(n *sampledBatch) float64 { return n.Prompt * n.Seconds })/requests)
+				batch.contextTokens = max(batch.contextTokens,
+					batch.Running*sumOf(minute, func(n *sampledBatch) float64 { return n.Prompt * n.Seconds })/requests)
 			}
 
-			// Average with the rank's next sample. Without one, next is -1, which selects b itself.
+			// Average with the rank's next sample. Without one, next is -1, which selects batch itself.
 			next := slices.IndexFunc(serverBatches[i+1:end], func(n *sampledBatch) bool {
-				return n.Rank == b.Rank
+				return n.Rank == batch.Rank
 			})
-			b.centeredOutputRate = (b.Output + serverBatches[i+1+next].Output) / 2
+			batch.centeredOutputRate = (batch.Output + serverBatches[i+1+next].Output) / 2
 		}
 	}
 }

@@ -74,10 +74,10 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 		return nil, err
 	}
 
-	s := &measuredFleet{baseConfig: base, resolvedConfig: point, plan: point.Plan(), instancesPerServer: 1}
-	first := &s.plan.Pools[0]
-	for i := range s.plan.Pools {
-		p := &s.plan.Pools[i]
+	servers := &measuredFleet{baseConfig: base, resolvedConfig: point, plan: point.Plan(), instancesPerServer: 1}
+	first := &servers.plan.Pools[0]
+	for i := range servers.plan.Pools {
+		p := &servers.plan.Pools[i]
 		if p.Latency.Model != "roofline" || !predict.Hardware(p.Latency) {
 			return nil, LatencyModelError(p.Latency.Model)
 		}
@@ -89,14 +89,14 @@ func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*meas
 				first.Name, p.Name).
 				Remedy("Measure and fit each kind of server by itself.")
 		}
-		s.statedInstances += p.Instances
+		servers.statedInstances += p.Instances
 	}
 
-	s.instancesCoupled = len(s.plan.Pools) > 1 || s.plan.Cache.Remote()
-	if len(s.plan.Pools) == 1 {
-		s.countServers()
+	servers.instancesCoupled = len(servers.plan.Pools) > 1 || servers.plan.Cache.Remote()
+	if len(servers.plan.Pools) == 1 {
+		servers.countServers()
 	}
-	return s, point.Explain(s.plan.BuildModels())
+	return servers, point.Explain(servers.plan.BuildModels())
 }
 
 // StatesInstances reports whether a configuration states the size of its single pool. A script or a manifest does, but
@@ -160,29 +160,29 @@ func (f *measuredFleet) correctedPlan(params parameters, randomRouting bool) (_ 
 
 	plan.Pools = slices.Clone(plan.Pools)
 	for i := range plan.Pools {
-		p := &plan.Pools[i]
-		p.Model = nil
-		p.Latency.Speedup = cmp.Or(p.Latency.Speedup, 1) / params.factor
+		pool := &plan.Pools[i]
+		pool.Model = nil
+		pool.Latency.Speedup = cmp.Or(pool.Latency.Speedup, 1) / params.factor
 
 		// The factor is that of the passes alone, so cancel its effect on the host time of images.
-		imageMs, _ := p.ImageMs()
-		p.Latency.ImageMs = new(imageMs / params.factor)
+		imageMs, _ := pool.ImageMs()
+		pool.Latency.ImageMs = new(imageMs / params.factor)
 
 		if !math.IsNaN(params.requestMs) {
-			p.Latency.RequestUs = new(1000 * params.requestMs)
+			pool.Latency.RequestUs = new(1000 * params.requestMs)
 		}
 		if params.tokenUs > 0 {
-			p.Latency.PromptTokenUs = &params.tokenUs
+			pool.Latency.PromptTokenUs = &params.tokenUs
 		}
 		if f.sentTokenIDs {
-			p.Latency.PromptTokenUs = new(1000 * f.configuredFront().IDMs)
+			pool.Latency.PromptTokenUs = new(1000 * f.configuredFront().IDMs)
 		}
 
 		if randomRouting {
-			p.Latency.Routing = "random"
+			pool.Latency.Routing = "random"
 		}
 		if params.terms != terms.None {
-			p.Model, err = modelWith(p, params.terms)
+			pool.Model, err = modelWithTerms(pool, params.terms)
 		}
 		if err != nil {
 			return nil, err
@@ -191,8 +191,8 @@ func (f *measuredFleet) correctedPlan(params parameters, randomRouting bool) (_ 
 	return &plan, plan.BuildModels()
 }
 
-// modelWith returns the latency model of a pool with terms.
-func modelWith(p *run.Pool, t terms.Terms) (latency.Model, error) {
+// modelWithTerms returns the latency model of a pool with terms.
+func modelWithTerms(p *run.Pool, t terms.Terms) (latency.Model, error) {
 	setup, err := p.Roofline()
 	if err != nil {
 		return nil, err
@@ -268,35 +268,35 @@ func (f *measuredFleet) simulateLoad(
 	var cachedTokens, promptTokens float64
 	var lostErr error
 	var span measurement.Span
-	observe := func(r *metrics.Row) {
-		times, compared := load.Compares(r.Request)
+	observe := func(row *metrics.Row) {
+		times, compared := load.Compares(row.Request)
 		switch {
 		case !compared:
-		case r.Status != metrics.Completed:
+		case row.Status != metrics.Completed:
 			if lostErr == nil {
 				lostErr = usererr.New("%s completed on your servers, but not on the described ones (%s)",
-					r.Request, r.Reason).
+					row.Request, row.Reason).
 					Remedy("Give their real memory and limits, for example with --gpu, --tp and --server-command.")
 			}
 		default:
-			result.times = append(result.times, times.Of(r))
+			result.times = append(result.times, times.Of(row))
 			result.pairs = append(result.pairs, timesPair{
 				times,
-				times.Of(r),
-				r.ArrivalMs,
-				r.InputTokens,
-				r.Images != nil,
+				times.Of(row),
+				row.ArrivalMs,
+				row.InputTokens,
+				row.Images != nil,
 			})
-			span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens)
-			queuesMs = append(queuesMs, r.QueueMs()+imageWaitMs(r))
-			imageWaitsMs = append(imageWaitsMs, imageWaitMs(r))
-			result.images.Add(r)
-			firstMs = min(firstMs, r.ArrivalMs)
-			lastMs = max(lastMs, r.EndMs)
+			span.Add(row.ArrivalMs, row.EndMs, row.OutputTokens)
+			queuesMs = append(queuesMs, row.QueueMs()+imageWaitMs(row))
+			imageWaitsMs = append(imageWaitsMs, imageWaitMs(row))
+			result.images.Add(row)
+			firstMs = min(firstMs, row.ArrivalMs)
+			lastMs = max(lastMs, row.EndMs)
 			frontsMs = append(frontsMs,
-				frontMsOf(&plan.Pools[0].Latency, plan.Pools[0].Model, r.InputTokens))
-			cachedTokens += float64(r.CachedTokens)
-			promptTokens += float64(r.InputTokens)
+				frontMsOf(&plan.Pools[0].Latency, plan.Pools[0].Model, row.InputTokens))
+			cachedTokens += float64(row.CachedTokens)
+			promptTokens += float64(row.InputTokens)
 		}
 	}
 

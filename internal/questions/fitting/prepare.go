@@ -53,7 +53,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 	}
 
 	written := base.Written()
-	c := &Correction{}
+	correction := &Correction{}
 	var servers *measuredFleet
 	hasReport := false
 	opts := measurement.Options{
@@ -82,7 +82,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 		}
 		for _, l := range loads {
 			l.Drafts.AllowStreamInterval(servers.streamInterval())
-			c.addLoad(l)
+			correction.addLoad(l)
 		}
 	}
 
@@ -90,39 +90,39 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 	if err := opts.Complete(&serverinfo.Report{}, &opts); err != nil {
 		return nil, err
 	}
-	if err := measurement.ShareSpread(c.loads); err != nil {
+	if err := measurement.ShareSpread(correction.loads); err != nil {
 		return nil, err
 	}
 
-	c.servers = servers
-	c.Findings = slices.Concat(servers.plan.Findings, c.Findings)
-	if written.Trace.ImageSize != "" && !slices.ContainsFunc(c.loads, (*measurement.Load).HasImages) {
-		c.Findings.Join(metrics.NoEffect("trace.image_size", "no measured request has images"))
+	correction.servers = servers
+	correction.Findings = slices.Concat(servers.plan.Findings, correction.Findings)
+	if written.Trace.ImageSize != "" && !slices.ContainsFunc(correction.loads, (*measurement.Load).HasImages) {
+		correction.Findings.Join(metrics.NoEffect("trace.image_size", "no measured request has images"))
 	}
 
-	for _, l := range c.loads {
-		if l.Doubt.Impossible {
-			return nil, l.Doubt.Message().At(l.Name)
+	for _, load := range correction.loads {
+		if load.Doubt.Impossible {
+			return nil, load.Doubt.Message().At(load.Name)
 		}
-		if !l.Benchmark && l.Instances == 0 && servers.statedInstances == 0 {
-			return nil, usererr.New("%s does not say how many instances served it", l.Name).
+		if !load.Benchmark && load.Instances == 0 && servers.statedInstances == 0 {
+			return nil, usererr.New("%s does not say how many instances served it", load.Name).
 				Remedy("Add their number with --instances N.").
 				Remedy("Or add a column instance, pod or upstream. It must name several, because a single name may be that of a Service.")
 		}
-		if err := servers.validateDrafts(l); err != nil {
+		if err := servers.validateDrafts(load); err != nil {
 			return nil, err
 		}
 
-		if spread != nil && !isSummary(l) {
-			c.Findings.Join(metrics.NoEffect("trace.spread", l.Name+" has the lengths of each request"))
+		if spread != nil && !isSummary(load) {
+			correction.Findings.Join(metrics.NoEffect("trace.spread", load.Name+" has the lengths of each request"))
 		}
-		if opts.Images.Count > 0 && !l.TakesImages {
-			c.Findings.Join(metrics.NoEffect("--images",
-				l.Name+" is a log, whose columns num_images and image_tokens give its images"))
+		if opts.Images.Count > 0 && !load.TakesImages {
+			correction.Findings.Join(metrics.NoEffect("--images",
+				load.Name+" is a log, whose columns num_images and image_tokens give its images"))
 		}
-		c.Findings.Join(l.Findings...)
+		correction.Findings.Join(load.Findings...)
 	}
-	return c, measurement.CheckStatedImages(c.loads, &c.Findings)
+	return correction, measurement.CheckStatedImages(correction.loads, &correction.Findings)
 }
 
 // addLoad takes a load, unless it is a copy of an earlier one, which would then count twice.

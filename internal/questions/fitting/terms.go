@@ -114,7 +114,7 @@ func (f *fitter) fitTerms(ctx context.Context, uncorrected []simulatedLoad) erro
 		}
 	}
 
-	differs := func(i int) bool { return !f.sameLoad(uncorrected, curve.tpotLoads[0], i) }
+	differs := func(i int) bool { return !f.isSameLoad(uncorrected, curve.tpotLoads[0], i) }
 	if !slices.ContainsFunc(curve.tpotLoads, differs) || slices.ContainsFunc(f.plan.Pools, f.differsFromFirst) {
 		return nil
 	}
@@ -140,8 +140,8 @@ func (f *fitter) inOpenQueue(i int) bool {
 	return simulated.mostlyQueued() && mayBeReal && l.Pace.Concurrency == 0
 }
 
-// sameLoad reports whether two loads repeat each other, to judge by their simulations.
-func (f *fitter) sameLoad(simulated []simulatedLoad, i, j int) bool {
+// isSameLoad reports whether two loads repeat each other, to judge by their simulations.
+func (f *fitter) isSameLoad(simulated []simulatedLoad, i, j int) bool {
 	const maxTPOTRatio, maxTTFTRatio = 1.03, 1.25
 	a, b := simulated[i].medians, simulated[j].medians
 	return f.loads[i].Pace == f.loads[j].Pace &&
@@ -160,20 +160,20 @@ func (f *measuredFleet) differsFromFirst(p run.Pool) bool {
 }
 
 // evaluate simulates a point, or the nearest one within the bounds.
-func (c *curveFit) evaluate(ctx context.Context, x curvePoint) (curveEstimate, error) {
-	for i := range x {
-		x[i] = min(max(x[i], c.lowerBounds[i]), c.upperBounds[i])
+func (c *curveFit) evaluate(ctx context.Context, point curvePoint) (curveEstimate, error) {
+	for i := range point {
+		point[i] = min(max(point[i], c.lowerBounds[i]), c.upperBounds[i])
 	}
 
 	params := c.startParams
 	params.terms = terms.Terms{
-		portablemath.Exp(x[terms.Base]),
-		portablemath.Exp(x[terms.Decodes]),
-		portablemath.Exp(x[terms.Prompts]),
+		portablemath.Exp(point[terms.Base]),
+		portablemath.Exp(point[terms.Decodes]),
+		portablemath.Exp(point[terms.Prompts]),
 	}
 	if c.lowerBounds[requestTimeIndex] < c.upperBounds[requestTimeIndex] {
 		params = params.withFront(
-			max(0, c.requestMs+float64(x[requestTimeIndex]*requestStdDevMs)),
+			max(0, c.requestMs+float64(point[requestTimeIndex]*requestStdDevMs)),
 			cmp.Or(params.tokenUs, 1000*c.configuredFront().TokenMs),
 		)
 	}
@@ -182,23 +182,23 @@ func (c *curveFit) evaluate(ctx context.Context, x curvePoint) (curveEstimate, e
 	}
 
 	// The priors pull the time per request towards c.requestMs, and each term towards the mean of the three.
-	e := curveEstimate{x, []residual{{value: x[requestTimeIndex], longTailed: true}}}
-	mean := (x[terms.Base] + x[terms.Decodes] + x[terms.Prompts]) / 3
-	for _, term := range x[:requestTimeIndex] {
-		e.residuals = append(e.residuals, residual{value: (term - mean) / termStdDev})
+	estimate := curveEstimate{point, []residual{{value: point[requestTimeIndex], longTailed: true}}}
+	mean := (point[terms.Base] + point[terms.Decodes] + point[terms.Prompts]) / 3
+	for _, term := range point[:requestTimeIndex] {
+		estimate.residuals = append(estimate.residuals, residual{value: (term - mean) / termStdDev})
 	}
 
 	for _, i := range c.tpotLoads {
-		e.residuals = append(e.residuals, residual{value: c.logRatio(i, tpot) / tpotStdDev, isMeasurement: true})
+		estimate.residuals = append(estimate.residuals, residual{value: c.logRatio(i, tpot) / tpotStdDev, isMeasurement: true})
 	}
 	for _, i := range c.ttftLoads {
-		e.residuals = append(e.residuals, residual{
+		estimate.residuals = append(estimate.residuals, residual{
 			value:         c.logRatio(i, ttft) / ttftStdDev,
 			isMeasurement: true,
 			longTailed:    true,
 		})
 	}
-	return e, nil
+	return estimate, nil
 }
 
 // logRatio returns the logarithm of a load's measured metric over the simulated one. The median of a few requests
@@ -246,40 +246,40 @@ func (c *curveFit) solve(ctx context.Context) error {
 }
 
 // improve returns an estimate with a lower loss, or from if it finds none.
-func (c *curveFit) improve(ctx context.Context, from curveEstimate, noise float64) (curveEstimate, error) {
+func (c *curveFit) improve(ctx context.Context, current curveEstimate, noise float64) (curveEstimate, error) {
 	const maxStep = 0.7 // of a term
-	step, err := c.gaussNewtonStep(ctx, from, noise)
+	step, err := c.gaussNewtonStep(ctx, current, noise)
 	if err != nil {
-		return from, err
+		return current, err
 	}
 
 	// Scale the step so that no term moves by more than maxStep, and halve it up to twice until the loss falls.
 	maxScale := min(1,
 		maxStep/max(slices.Max(step[:requestTimeIndex]), -slices.Min(step[:requestTimeIndex]), maxStep))
 	for _, scale := range []float64{maxScale, maxScale / 2, maxScale / 4} {
-		x := from.point
+		x := current.point
 		for i := range x {
 			x[i] -= float64(scale * step[i])
 		}
-		if next, err := c.evaluate(ctx, x); err != nil || next.loss(noise) < from.loss(noise) {
+		if next, err := c.evaluate(ctx, x); err != nil || next.loss(noise) < current.loss(noise) {
 			return next, err
 		}
 	}
-	return from, nil
+	return current, nil
 }
 
 // gaussNewtonStep solves the normal equations of the residuals, linearised by finite differences. A coordinate that
 // presses against its bound stays there.
-func (c *curveFit) gaussNewtonStep(ctx context.Context, from curveEstimate, noise float64) ([]float64, error) {
+func (c *curveFit) gaussNewtonStep(ctx context.Context, current curveEstimate, noise float64) ([]float64, error) {
 	const nudge, ridge = 0.1, 1e-9
 
 	// Nudge each coordinate in turn: upwards, or downwards if that would cross its upper bound.
 	var nudged [len(curvePoint{})]curveEstimate
 	for i := range nudged {
-		x := from.point
+		x := current.point
 		x[i] += nudge
 		if x[i] > c.upperBounds[i] {
-			x[i] = from.point[i] - nudge
+			x[i] = current.point[i] - nudge
 		}
 		var err error
 		nudged[i], err = c.evaluate(ctx, x)
@@ -289,10 +289,10 @@ func (c *curveFit) gaussNewtonStep(ctx context.Context, from curveEstimate, nois
 	}
 
 	normal, gradient := linear.Square(len(nudged)), make([]float64, len(nudged))
-	for n, r := range from.residuals {
+	for n, r := range current.residuals {
 		var slopes curvePoint
 		for i, neighbour := range nudged {
-			if delta := neighbour.point[i] - from.point[i]; delta != 0 {
+			if delta := neighbour.point[i] - current.point[i]; delta != 0 {
 				slopes[i] = (neighbour.residuals[n].value - r.value) / delta
 			}
 		}
@@ -307,7 +307,7 @@ func (c *curveFit) gaussNewtonStep(ctx context.Context, from curveEstimate, nois
 	}
 
 	// The ridge keeps the matrix invertible. A huge diagonal entry makes the step of its coordinate about 0.
-	for i, x := range from.point {
+	for i, x := range current.point {
 		normal[i][i] += ridge
 		pushesBelow := x == c.lowerBounds[i] && gradient[i] > 0
 		pushesAbove := x == c.upperBounds[i] && gradient[i] < 0

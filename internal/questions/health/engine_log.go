@@ -164,7 +164,7 @@ var engineTerms = map[string]struct{ name, sequences, memory, budget string }{
 }
 
 // LogTable says what a log was taken for. server is nil without a configuration.
-func LogTable(log *enginelog.Log, server *fitting.LoggedServer) (t page.Table) {
+func LogTable(log *enginelog.Log, server *fitting.LoggedServer) (table page.Table) {
 	var deployment, cache, requests, engines string
 	if log.CacheTokens > 0 {
 		cache = human.Count(log.CacheTokens) + " tokens, as logged"
@@ -181,16 +181,16 @@ func LogTable(log *enginelog.Log, server *fitting.LoggedServer) (t page.Table) {
 		engines = human.Plural(log.Sources, "engine")
 	}
 
-	t.AddText("server",
+	table.AddText("server",
 		human.Join("; ", deployment, human.Join(" ", engineTerms[log.Engine].name, log.Version)))
 	if rate := hitRate(log); rate != nil {
 		cache = human.Join("; ", cache, "prefix cache hit rate "+human.Percent(*rate))
 	}
-	t.AddText("KV cache", cache)
+	table.AddText("KV cache", cache)
 	if log.Seconds > 0 {
-		t.AddText("log", human.Join(", ", human.Duration(1000*log.Seconds), requests, engines))
+		table.AddText("log", human.Join(", ", human.Duration(1000*log.Seconds), requests, engines))
 	}
-	return t
+	return table
 }
 
 var speedAdvice = map[fitting.Position]string{

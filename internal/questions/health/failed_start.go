@@ -112,22 +112,22 @@ func shortageText(m *enginelog.Memory, engine string, served bool) string {
 }
 
 // addMemoryEstimate adds what the plan of the memory says of a failed start.
-func (h *Health) addMemoryEstimate(s *failedStart, m *enginelog.Memory) {
-	switch fits := s.fits(); {
-	case fits && !m.Lacking:
+func (h *Health) addMemoryEstimate(start *failedStart, logged *enginelog.Memory) {
+	switch fits := start.fits(); {
+	case fits && !logged.Lacking:
 		h.Text += " By the estimate it fits, so look for an error at the end of the log."
 		return
-	case m.InCache && (fits || s.contextDiffersFrom(m.Context)):
+	case logged.InCache && (fits || start.contextDiffersFrom(logged.Context)):
 		h.Text += " The server as described would have a KV cache of another size, so nothing is estimated: check the GPU, the model and the flags that you stated."
 		return
-	case fits && m.FreeShare == 0:
+	case fits && logged.FreeShare == 0:
 		h.Text += " By the estimate it fits, so check the GPU that you stated, and what else uses it."
 		return
-	case !m.Lacking:
+	case !logged.Lacking:
 		h.Text += " By the estimate, it cannot start with these settings."
 	}
 
-	for _, changes := range s.remedies(m) {
+	for _, changes := range start.remedies(logged) {
 		h.addRemedy("estimated", changes...)
 	}
 	if h.WouldFit == nil {
@@ -205,11 +205,11 @@ func (s *failedStart) fits(changes ...settingChange) bool {
 
 // contextDiffersFrom reports whether the logged cache would hold a context far from the logged one, as for another
 // model.
-func (s *failedStart) contextDiffersFrom(context float64) bool {
+func (s *failedStart) contextDiffersFrom(loggedContext float64) bool {
 	const tolerance = 0.25
 	d := s.deploymentWith()
-	isComparable := d != nil && context > 0 && !capacity.Hybrid(d.Sharded) // the room for windows varies by version
-	return isComparable && math.Abs(float64(d.Longest())/context-1) > tolerance
+	isComparable := d != nil && loggedContext > 0 && !capacity.Hybrid(d.Sharded) // the room for windows varies by version
+	return isComparable && math.Abs(float64(d.Longest())/loggedContext-1) > tolerance
 }
 
 // remedies returns the smallest change of each setting that fits. If a shorter context alone does not, a change may

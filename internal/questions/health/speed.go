@@ -38,7 +38,7 @@ type Speed struct {
 
 // OfSpeed compares measurements with the servers that base describes. pace is as in [fitting.CheckSpeed].
 func OfSpeed(
-	ctx context.Context, base *config.Base, paths []string, pace measurement.Pace, o diagnose.Options,
+	ctx context.Context, base *config.Base, paths []string, pace measurement.Pace, opts diagnose.Options,
 ) (*Speed, error) {
 	check, err := fitting.CheckSpeed(ctx, base, paths, pace)
 	if err != nil {
@@ -50,7 +50,7 @@ func OfSpeed(
 	// Find a simulation that behaves like the measurement, and diagnose that in its place.
 	speed.likeness, err = check.Likeness(ctx)
 	if err == nil && speed.likeness != nil {
-		speed.Diagnosis, err = diagnose.Setup(ctx, speed.likeness.Base, speed.likeness.Trace, o)
+		speed.Diagnosis, err = diagnose.Setup(ctx, speed.likeness.Base, speed.likeness.Trace, opts)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
@@ -59,8 +59,8 @@ func OfSpeed(
 	if speed.likeness != nil {
 		speed.simulatedSummary = speed.Diagnosis.Simulated
 	}
-	if o.Target != nil {
-		speed.SLO = speed.Focus().Load.Figures.Judge(o.Target)
+	if opts.Target != nil {
+		speed.SLO = speed.Focus().Load.Figures.Judge(opts.Target)
 	} else if speed.likeness != nil {
 		speed.Limits = speed.Diagnosis.Limits()
 		speed.Diagnosis = nil
@@ -69,29 +69,29 @@ func OfSpeed(
 }
 
 // speedVerdict opens the answer: with the lightest load that was too much, if there is one, and then with the speed.
-func speedVerdict(c *fitting.Check) string {
-	s := c.Focus()
-	verdict, text := "Normal", latencyVerdict(c)
-	if _, e := s.Primary(); s.Queued || s.Stalled || e.Position == fitting.Above {
+func speedVerdict(check *fitting.Check) string {
+	focus := check.Focus()
+	verdict, text := "Normal", latencyVerdict(check)
+	if _, e := focus.Primary(); focus.Queued || focus.Stalled || e.Position == fitting.Above {
 		verdict = "Slow"
-	} else if !s.Normal {
+	} else if !focus.Normal {
 		verdict = "Fast"
 	}
 
-	if advice := c.ImageAdvice(); advice != "" {
+	if advice := check.ImageAdvice(); advice != "" {
 		return advice + " For text alone, " + text
 	}
 
-	i := slices.IndexFunc(c.Loads, func(s *fitting.Speed) bool { return s.Overload != nil })
+	i := slices.IndexFunc(check.Loads, func(s *fitting.Speed) bool { return s.Overload != nil })
 	if i < 0 {
 		return verdict + ": " + text
 	}
 	where := ""
-	if len(c.Loads) > 1 {
-		where = " in " + c.Loads[i].Name
+	if len(check.Loads) > 1 {
+		where = " in " + check.Loads[i].Name
 	}
 	return fmt.Sprintf("%s The server is %s: %s",
-		overloadText(c.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
+		overloadText(check.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
 }
 
 // verdictAfterOverload has the words of a verdict that follows an overload.
@@ -148,13 +148,13 @@ func stallText(s *fitting.Speed) string {
 }
 
 // likenessText says how far the simulation behind the advice is like the measurement.
-func (x *Speed) likenessText() string {
+func (s *Speed) likenessText() string {
 	const maxRatio, noticeableMs = 1.3, 100
-	text := human.Join(", with ", "This setup was simulated at the measured speed", x.likeness.With)
-	e := x.Focus().TTFT
-	simulatedMs := x.simulatedSummary.Latencies.TTFT.Median
-	if x.Focus().Load.Statistic() == "mean" {
-		simulatedMs = x.simulatedSummary.Latencies.TTFT.Mean
+	text := human.Join(", with ", "This setup was simulated at the measured speed", s.likeness.With)
+	e := s.Focus().TTFT
+	simulatedMs := s.simulatedSummary.Latencies.TTFT.Median
+	if s.Focus().Load.Statistic() == "mean" {
+		simulatedMs = s.simulatedSummary.Latencies.TTFT.Mean
 	}
 
 	if e != nil &&
@@ -166,54 +166,54 @@ func (x *Speed) likenessText() string {
 }
 
 // WriteText prints the answer.
-func (x *Speed) WriteText(w io.Writer) error {
+func (s *Speed) WriteText(w io.Writer) error {
 	var tables []page.Table
-	for _, s := range x.Loads {
-		tables = append(tables, speedTable(s))
+	for _, load := range s.Loads {
+		tables = append(tables, speedTable(load))
 	}
 
 	last := &tables[len(tables)-1]
-	last.Note = "Expected of " + x.Server + "."
-	if l := x.Focus().Load; l.Times == nil {
+	last.Note = "Expected of " + s.Server + "."
+	if l := s.Focus().Load; l.Times == nil {
 		last.Note += " The requests were generated from the mean lengths; uneven lengths lower a real run's throughput."
 	}
-	if x.Focus().Load.DerivedTPOT {
+	if s.Focus().Load.DerivedTPOT {
 		last.Note += " The measured TPOT follows from the E2E, the TTFT and the output length."
 	}
-	if !x.Normal && !x.Focus().Stalled {
-		tables = append(tables, alternativesTable(x.Alternatives))
+	if !s.Normal && !s.Focus().Stalled {
+		tables = append(tables, alternativesTable(s.Alternatives))
 	}
 
-	err := cmp.Or(writeParagraph(w, x.Text),
-		page.WriteText(w, append(tables, page.Table{Findings: x.Findings}), false))
+	err := cmp.Or(writeParagraph(w, s.Text),
+		page.WriteText(w, append(tables, page.Table{Findings: s.Findings}), false))
 
 	var sentences []string
-	if len(x.Loads) > 1 {
-		sentences = append(sentences, "The rest is about "+x.Focus().Name+".")
+	if len(s.Loads) > 1 {
+		sentences = append(sentences, "The rest is about "+s.Focus().Name+".")
 	}
-	sentences = append(sentences, x.SLO...)
+	sentences = append(sentences, s.SLO...)
 	fmt.Fprintln(w)
 
-	if x.Focus().Stalled {
+	if s.Focus().Stalled {
 		return cmp.Or(err, writeParagraph(w, append(sentences,
 			"The throughput of this run does not show the server's capacity, so no change was tried. Look at its slowest requests, and measure again.")...))
 	}
-	if x.likeness == nil {
+	if s.likeness == nil {
 		return cmp.Or(err, writeParagraph(w, append(sentences,
 			"No simulation reproduces the wait, so no change was tried. Look for a small KV cache, other traffic, or a queue in front of the server.")...))
 	}
 
-	sentences = append(sentences, x.likenessText())
-	if x.Limits != nil {
-		x.Limits.Text = human.EscapeControls(strings.Join(append(sentences, x.Limits.Text), " "))
-		return cmp.Or(err, x.Limits.WriteText(w))
+	sentences = append(sentences, s.likenessText())
+	if s.Limits != nil {
+		s.Limits.Text = human.EscapeControls(strings.Join(append(sentences, s.Limits.Text), " "))
+		return cmp.Or(err, s.Limits.WriteText(w))
 	}
-	x.Diagnosis.Text = strings.Join(
+	s.Diagnosis.Text = strings.Join(
 		append(sentences, "There,",
-			strings.ToLower(x.Diagnosis.Text[:1])+x.Diagnosis.Text[1:]),
+			strings.ToLower(s.Diagnosis.Text[:1])+s.Diagnosis.Text[1:]),
 		" ",
 	)
-	return cmp.Or(err, x.Diagnosis.WriteText(w))
+	return cmp.Or(err, s.Diagnosis.WriteText(w))
 }
 
 // speedRow is a metric of a load.

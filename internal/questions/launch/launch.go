@@ -101,12 +101,12 @@ type scriptWriter struct {
 }
 
 // Write returns the script of a fleet.
-func Write(f Fleet) Script {
-	w := &scriptWriter{Fleet: &f}
-	w.instances, w.numNodes = placeInstances(&f)
-	w.ports = choosePorts(&f, len(w.instances))
+func Write(fleet Fleet) Script {
+	w := &scriptWriter{Fleet: &fleet}
+	w.instances, w.numNodes = placeInstances(&fleet)
+	w.ports = choosePorts(&fleet, len(w.instances))
 
-	for i := range f.Plan.Pools {
+	for i := range fleet.Plan.Pools {
 		line := w.variables.Line(w.poolServer(i))
 		if slices.ContainsFunc(w.instances, func(in instance) bool { return in.poolIndex == i && in.numNodes > 1 }) {
 			line.Spread()
@@ -115,7 +115,7 @@ func Write(f Fleet) Script {
 		w.poolCommands = append(w.poolCommands, line)
 
 		w.addMissing(line.Missing...)
-		if other := f.Pools[i].Checkpoint; other != "" && !w.needsPublishedCheckpoint(i) {
+		if other := fleet.Pools[i].Checkpoint; other != "" && !w.needsPublishedCheckpoint(i) {
 			w.addMissing("Before you run it, " + other + ".")
 		}
 	}
@@ -127,7 +127,7 @@ func Write(f Fleet) Script {
 		// "launch.sh one" starts a server of the first pool by itself, so without a prefill or decode role.
 		first := w.poolServer(0)
 		first.Role = ""
-		first.Needs = new(f.Plan.Pools[0].For(deploy.Use{})).Needs()
+		first.Needs = new(fleet.Plan.Pools[0].For(deploy.Use{})).Needs()
 		w.standaloneCommand = w.variables.Line(first)
 
 		w.buildRouters()
@@ -172,16 +172,16 @@ func DeepEP(p *run.Pool) string {
 
 // poolServer describes the servers of a pool. It adds the keys on which the simulation and the real server
 // would differ if nobody set them.
-func (w *scriptWriter) poolServer(pool int) servercmd.Server {
-	p, userServer := &w.Plan.Pools[pool], w.Pools[pool].Own
+func (w *scriptWriter) poolServer(poolIndex int) servercmd.Server {
+	pool, userServer := &w.Plan.Pools[poolIndex], w.Pools[poolIndex].Own
 	server := servercmd.Server{
-		Engine:     p.Engine.Backend,
-		Role:       Role(p),
-		Settings:   maps.Clone(w.Pools[pool].Settings),
+		Engine:     pool.Engine.Backend,
+		Role:       Role(pool),
+		Settings:   maps.Clone(w.Pools[poolIndex].Settings),
 		Own:        userServer.Command,
 		OwnRole:    userServer.Role,
 		OtherModel: userServer.OtherModel,
-		Needs:      p.Needs(),
+		Needs:      pool.Needs(),
 		ClientKey:  w.Fleet.Router.ClientKey(),
 	}
 
@@ -191,31 +191,31 @@ func (w *scriptWriter) poolServer(pool int) servercmd.Server {
 			strings.HasPrefix(key, "cluster.router.")
 	})
 	set := func(key string, value any) { server.Settings[key], _ = json.Marshal(value) } // numbers and texts
-	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
-	AdaptToEngineFlags(w.Plan, p, userServer.Role, server.Settings)
-	w.pinStartupSettings(p, server.Settings)
+	set(tunable.TensorParallel, pool.Engine.TensorParallelSize)
+	AdaptToEngineFlags(w.Plan, pool, userServer.Role, server.Settings)
+	w.pinStartupSettings(pool, server.Settings)
 
-	server.Model = p.Checkpoint()
-	server.Checkpoint = checkpoint.NamedBy(p.Latency.ModelName, server.Model)
-	if p.Sharded == nil {
+	server.Model = pool.Checkpoint()
+	server.Checkpoint = checkpoint.NamedBy(pool.Latency.ModelName, server.Model)
+	if pool.Sharded == nil {
 		return server
 	}
-	if w.needsPublishedCheckpoint(pool) {
-		choosePublished(p, &server)
+	if w.needsPublishedCheckpoint(poolIndex) {
+		choosePublished(pool, &server)
 	}
 
 	// Leave out a bf16 KV cache if that is the default anyway, because vLLM refuses that name for a model in float16.
-	if userServer.Command == nil && p.Latency.KVCache != "" && p.Sharded.Cache.Name == "bf16" {
-		unset, err := p.With(func(_ *engine.Settings, l *latency.Settings) { l.KVCache = "" })
+	if userServer.Command == nil && pool.Latency.KVCache != "" && pool.Sharded.Cache.Name == "bf16" {
+		unset, err := pool.With(func(_ *engine.Settings, l *latency.Settings) { l.KVCache = "" })
 		if err == nil && unset.Sharded.Cache.Name == "bf16" {
 			delete(server.Settings, tunable.KVCache)
 		}
 	}
 
-	if predict.NoAllToAll(p.Sharded, p.Engine.Backend) != "" {
+	if predict.NoAllToAll(pool.Sharded, pool.Engine.Backend) != "" {
 		delete(server.Settings, ExchangeKey)
 		delete(server.Settings, "latency.two_batch_overlap")
-	} else if method := DeepEP(p); p.Sharded.Exchange == work.DeepEP {
+	} else if method := DeepEP(pool); pool.Sharded.Exchange == work.DeepEP {
 		set(ExchangeKey, method)
 		if method != "deepep" {
 			w.addMissing(fmt.Sprintf("It starts vLLM with %s, because vLLM cannot change between DeepEP's kernels as the simulation does: set %s to that.",
@@ -334,24 +334,24 @@ func (w *scriptWriter) noteSharedClaims() {
 // noteDeviceProblems names the devices on which the script's placement or its pairs do not hold.
 func (w *scriptWriter) noteDeviceProblems() {
 	for i := range w.Plan.Pools {
-		p := &w.Plan.Pools[i]
-		if p.GPU == nil {
+		pool := &w.Plan.Pools[i]
+		if pool.GPU == nil {
 			continue
 		}
 
-		if !deploy.HasCUDAIndices(p.GPU) {
+		if !deploy.HasCUDAIndices(pool.GPU) {
 			w.addMissing(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.",
-				p.GPU.Name))
+				pool.GPU.Name))
 		}
-		if n := p.GPU.Devices; n > 1 {
+		if n := pool.GPU.Devices; n > 1 {
 			w.addMissing(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.",
-				p.GPU.Name, n))
+				pool.GPU.Name, n))
 		}
 
 		// The pool before a decode pool is its prefill pool.
 		prefillGPU := w.Plan.Pools[max(0, i-1)].GPU
-		mixesGenerations := prefillGPU != nil && prefillGPU.Generation != p.GPU.Generation
-		if p.Role == metrics.DecodePool && p.UnderVLLM() && mixesGenerations {
+		mixesGenerations := prefillGPU != nil && prefillGPU.Generation != pool.GPU.Generation
+		if pool.Role == metrics.DecodePool && pool.UnderVLLM() && mixesGenerations {
 			w.addMissing("vLLM chooses its attention kernels by the GPU, and pairs only servers with the same: give both pools one --attention-backend.")
 		}
 	}
@@ -386,9 +386,9 @@ const (
 
 // choosePorts keeps the port on which the user's fleet answers, and moves any other out of its way.
 func choosePorts(f *Fleet, numInstances int) basePorts {
-	p := basePorts{fleet: 8000}
+	ports := basePorts{fleet: 8000}
 	if f.Plan.Pools[0].Engine.Backend == "sglang" {
-		p.fleet = 30000
+		ports.fleet = 30000
 	}
 
 	userPort := ""
@@ -398,22 +398,22 @@ func choosePorts(f *Fleet, numInstances int) basePorts {
 		userPort = userServer.Command.Value("port")
 	}
 	if n, err := strconv.ParseUint(userPort, 10, 16); err == nil {
-		p.fleet = cmp.Or(int(n), p.fleet)
+		ports.fleet = cmp.Or(int(n), ports.fleet)
 	}
 
 	const localPorts = 8 * portStep // those of the instances that share the router's node
 	clearOf := func(first, count int) int {
-		if p.fleet+len(f.Plan.Buckets) > first && p.fleet < first+min(count, localPorts) {
+		if ports.fleet+len(f.Plan.Buckets) > first && ports.fleet < first+min(count, localPorts) {
 			return first + 1000
 		}
 		return first
 	}
 
-	p.metrics = clearOf(29000, len(f.Plan.Buckets))
-	p.instances = clearOf(8100, portStep*numInstances)
-	p.sideChannel = clearOf(5600, portStep*numInstances)
-	p.bootstrap = clearOf(8998, numInstances)
-	return p
+	ports.metrics = clearOf(29000, len(f.Plan.Buckets))
+	ports.instances = clearOf(8100, portStep*numInstances)
+	ports.sideChannel = clearOf(5600, portStep*numInstances)
+	ports.bootstrap = clearOf(8998, numInstances)
+	return ports
 }
 
 // sidePort returns the port on which the other pool reaches an instance.

@@ -9,19 +9,19 @@ import (
 func (w *scriptWriter) isOneProcess() bool { return w.needsNoRouter() && w.numNodes == 1 }
 
 // writeOneProcess writes the body of a script that execs its only server.
-func (w *scriptWriter) writeOneProcess(p *scriptBuffer) {
+func (w *scriptWriter) writeOneProcess(buf *scriptBuffer) {
 	// Build the command first, because that registers the variables that it needs.
 	environment, command := w.standaloneCommand.At(w.placeOf(w.instances[0], 0))
 
-	w.writeUsage(p)
-	w.writeImages(p)
-	w.writeNotes(p)
+	w.writeUsage(buf)
+	w.writeImages(buf)
+	w.writeNotes(buf)
 
-	p.writeLine("\n%s", argumentGuard)
-	p.writeLine(`case "${1:-0}" in 0|one) ;; *) echo "usage: $0 [0|one]" >&2; exit 2 ;; esac`)
-	p.writeLine("HOST=${HOST:-%s}\nPORT=${PORT:-%d}", loopback, w.ports.fleet)
-	w.writeVariables(p)
-	p.writeLine("set -f\n%s \\\n%s", strings.Join(append(environment, "exec"), " "), command)
+	buf.writeLine("\n%s", argumentGuard)
+	buf.writeLine(`case "${1:-0}" in 0|one) ;; *) echo "usage: $0 [0|one]" >&2; exit 2 ;; esac`)
+	buf.writeLine("HOST=${HOST:-%s}\nPORT=${PORT:-%d}", loopback, w.ports.fleet)
+	w.writeVariables(buf)
+	buf.writeLine("set -f\n%s \\\n%s", strings.Join(append(environment, "exec"), " "), command)
 }
 
 // serverCommand returns [Script].Server. A variable without a default stops the command if it is unset, because an

@@ -66,32 +66,32 @@ func KeysAtUsualUtilization(p *run.Pool, settings map[string]json.RawMessage, lo
 }
 
 // pinStartupSettings adds to the settings of a pool those that decide whether its servers start.
-func (w *scriptWriter) pinStartupSettings(p *run.Pool, settings map[string]json.RawMessage) {
+func (w *scriptWriter) pinStartupSettings(pool *run.Pool, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
 	recordLowered := func(key string, value int) {
-		w.Lowered = lists.AppendMissing(w.Lowered, Limit{p.Name, key, value})
+		w.Lowered = lists.AppendMissing(w.Lowered, Limit{pool.Name, key, value})
 	}
 
 	// State the simulated GPU memory utilization, unless the fleet also meets its SLO at vLLM's lowest default.
-	anyDefaultSuffices := w.HoldsAtUsualShare && p.AssumesShare()
-	if utilization := p.MemoryShare(); utilization > 0 &&
+	anyDefaultSuffices := w.HoldsAtUsualShare && pool.AssumesShare()
+	if utilization := pool.MemoryShare(); utilization > 0 &&
 		settings[tunable.GPUMemoryUtilization] == nil &&
 		!anyDefaultSuffices {
 		set(tunable.GPUMemoryUtilization, utilization)
-		note := "The fleet needs a GPU memory utilization above 0.9, and relies on the default of " + p.Engine.Rules +
+		note := "The fleet needs a GPU memory utilization above 0.9, and relies on the default of " + pool.Engine.Rules +
 			". An older version may not start with it: size the fleet again with its engine.rules."
-		if utilization > maxLegacyUtilization && p.AssumesShare() && !slices.Contains(w.fleetNotes, note) {
+		if utilization > maxLegacyUtilization && pool.AssumesShare() && !slices.Contains(w.fleetNotes, note) {
 			w.fleetNotes = append(w.fleetNotes, note)
 		}
 	}
 
-	if context := p.SafeContext(w.LongestCall); context > 0 {
+	if context := pool.SafeContext(w.LongestCall); context > 0 {
 		set(tunable.MaxModelLen, context)
 		recordLowered(tunable.MaxModelLen, context)
 	}
-	if n := p.SafeSequences(); n > 0 {
+	if n := pool.SafeSequences(); n > 0 {
 		set(tunable.MaxNumSeqs, n)
-		if n < p.ServerSequences() {
+		if n < pool.ServerSequences() {
 			recordLowered(tunable.MaxNumSeqs, n)
 		}
 	}

@@ -97,34 +97,34 @@ done
 
 // renderScript returns the script.
 func (w *scriptWriter) renderScript() []byte {
-	var p scriptBuffer
-	p.writeLine("#!/bin/sh")
-	p.writeComment("%s", w.Title)
+	var buf scriptBuffer
+	buf.writeLine("#!/bin/sh")
+	buf.writeComment("%s", w.Title)
 
 	if !w.Starts {
-		w.writeNotes(&p)
-		p.writeLine("exit 1")
-		return []byte(p.String())
+		w.writeNotes(&buf)
+		buf.writeLine("exit 1")
+		return []byte(buf.String())
 	}
 	if w.isOneProcess() {
-		w.writeOneProcess(&p)
-		return []byte(p.String())
+		w.writeOneProcess(&buf)
+		return []byte(buf.String())
 	}
 
 	// Render the commands first, because that registers the variables that they need.
 	commands := w.renderCommands()
-	w.writeUsage(&p)
-	w.writeImages(&p)
-	w.writeNotes(&p)
-	p.writeLine("\nPORT=${PORT:-%d}\nPORTS=${PORTS:-%d}\nMETRICS_PORT=${METRICS_PORT:-%d}",
+	w.writeUsage(&buf)
+	w.writeImages(&buf)
+	w.writeNotes(&buf)
+	buf.writeLine("\nPORT=${PORT:-%d}\nPORTS=${PORTS:-%d}\nMETRICS_PORT=${METRICS_PORT:-%d}",
 		w.ports.fleet, w.ports.instances, w.ports.metrics)
-	w.writeVariables(&p)
+	w.writeVariables(&buf)
 
 	withoutHost := ":-0.0.0.0"
 	if w.leavesLoopback() {
 		withoutHost = ":?set it to an address that the other nodes can reach, because your own server listens only on loopback"
 	}
-	return []byte(p.String() + shellFunctions(withoutHost) + commands + supervisionLoop)
+	return []byte(buf.String() + shellFunctions(withoutHost) + commands + supervisionLoop)
 }
 
 // leavesLoopback reports whether other machines must reach a server that the user has kept from them.
@@ -139,7 +139,7 @@ func (w *scriptWriter) leavesLoopback() bool {
 }
 
 // writeImages names the container images of the user's commands, since the script starts no container.
-func (w *scriptWriter) writeImages(p *scriptBuffer) {
+func (w *scriptWriter) writeImages(buf *scriptBuffer) {
 	var images []string
 	for i, pool := range w.Pools {
 		if userCommand := pool.Own.Command; userCommand != nil &&
@@ -149,18 +149,18 @@ func (w *scriptWriter) writeImages(p *scriptBuffer) {
 		}
 	}
 	if images != nil {
-		p.writeLine("# Your command ran in the image %s, so this needs the same environment and mounts.",
+		buf.writeLine("# Your command ran in the image %s, so this needs the same environment and mounts.",
 			strings.Join(slices.Compact(images), " and "))
 	}
 }
 
 // writeVariables gives the variables of the commands their defaults, and stops if one that has none is unset.
-func (w *scriptWriter) writeVariables(p *scriptBuffer) {
+func (w *scriptWriter) writeVariables(buf *scriptBuffer) {
 	for _, c := range w.variables.Checkpoints() {
 		if c.Default == "" {
-			p.writeLine(`: "${%s:?set it to the Hugging Face id or the path of your checkpoint}"`, c.Name)
+			buf.writeLine(`: "${%s:?set it to the Hugging Face id or the path of your checkpoint}"`, c.Name)
 		} else {
-			p.writeLine("%s=${%[1]s:-%s}", c.Name, c.Default)
+			buf.writeLine("%s=${%[1]s:-%s}", c.Name, c.Default)
 		}
 	}
 
@@ -169,30 +169,30 @@ func (w *scriptWriter) writeVariables(p *scriptBuffer) {
 		if v.For != "" && v.For != v.Name {
 			meaning = "the value of " + unsafeChars.ReplaceAllString(v.For, "_")
 		}
-		p.writeLine(`: "${%s:?set it to %s}"`, v.Name, meaning)
+		buf.writeLine(`: "${%s:?set it to %s}"`, v.Name, meaning)
 	}
 }
 
 var unsafeChars = regexp.MustCompile(`[^\w .-]`)
 
-func (w *scriptWriter) writeArguments(p *scriptBuffer) {
-	p.writeLine("#")
+func (w *scriptWriter) writeArguments(buf *scriptBuffer) {
+	buf.writeLine("#")
 	if w.numNodes == 1 {
-		p.writeLine("#   launch.sh        starts the fleet")
+		buf.writeLine("#   launch.sh        starts the fleet")
 	} else {
-		p.writeLine("#   launch.sh NODE   starts the part of the fleet on one node, from 0 to %d; run it on each",
+		buf.writeLine("#   launch.sh NODE   starts the part of the fleet on one node, from 0 to %d; run it on each",
 			w.numNodes-1)
 	}
-	p.writeLine("#   launch.sh one    starts a single instance, to replay a trace on for \"reprise fit\"")
+	buf.writeLine("#   launch.sh one    starts a single instance, to replay a trace on for \"reprise fit\"")
 	if len(w.poolCommands) > 1 {
-		p.writeLine("#   launch.sh POOL   starts a single instance of a pool: %s", strings.Join(w.poolNames(), ", "))
+		buf.writeLine("#   launch.sh POOL   starts a single instance of a pool: %s", strings.Join(w.poolNames(), ", "))
 	}
-	p.writeLine("#")
+	buf.writeLine("#")
 }
 
-func (w *scriptWriter) writeUsage(p *scriptBuffer) {
+func (w *scriptWriter) writeUsage(buf *scriptBuffer) {
 	if !w.isOneProcess() {
-		w.writeArguments(p)
+		w.writeArguments(buf)
 	}
 
 	if w.numNodes > 1 {
@@ -200,30 +200,30 @@ func (w *scriptWriter) writeUsage(p *scriptBuffer) {
 		if w.leavesLoopback() {
 			host = "which you must set"
 		}
-		p.writeComment("NODES lists the hosts of the %d nodes in their order. Clients connect to PORT on node 0, and all servers listen on HOST, %s.",
+		buf.writeComment("NODES lists the hosts of the %d nodes in their order. Clients connect to PORT on node 0, and all servers listen on HOST, %s.",
 			w.numNodes, host)
 	} else {
-		p.writeComment(
+		buf.writeComment(
 			"Clients connect to HOST and PORT. HOST is 127.0.0.1, unless you set it: 0.0.0.0 lets other machines in.")
 	}
 
 	if w.variables.Checkpoints() != nil {
-		p.writeComment("MODEL is the Hugging Face id or the path of the checkpoint.")
+		buf.writeComment("MODEL is the Hugging Face id or the path of the checkpoint.")
 	}
 	if !w.needsNoRouter() {
-		p.writeComment("PORTS is the first instance's port, from which the others follow in steps of 10, or a list of them all. METRICS_PORT is the router's.")
+		buf.writeComment("PORTS is the first instance's port, from which the others follow in steps of 10, or a list of them all. METRICS_PORT is the router's.")
 	}
 	if slices.ContainsFunc(w.instances, func(in instance) bool { return in.numNodes > 1 }) {
-		p.writeComment(
+		buf.writeComment(
 			"A single instance on several nodes needs NODES too, and each node's number as a second argument.")
 	}
 	if w.Script.Router != "" {
-		p.writeComment("The router is %s.", w.Script.Router)
+		buf.writeComment("The router is %s.", w.Script.Router)
 	}
 }
 
 // writeNotes writes the remarks on each pool. What is missing is also printed when the script runs.
-func (w *scriptWriter) writeNotes(p *scriptBuffer) {
+func (w *scriptWriter) writeNotes(buf *scriptBuffer) {
 	for i, line := range w.poolCommands {
 		for _, note := range line.Notes {
 			everywhere := !slices.ContainsFunc(w.poolCommands, func(other *servercmd.Line) bool {
@@ -235,22 +235,22 @@ func (w *scriptWriter) writeNotes(p *scriptBuffer) {
 
 			// A note that all pools have is written once, without a pool's name.
 			if !everywhere {
-				p.writeComment("%s: %s", w.Plan.Pools[i].Name, note)
+				buf.writeComment("%s: %s", w.Plan.Pools[i].Name, note)
 			} else if i == 0 {
-				p.writeComment("%s", note)
+				buf.writeComment("%s", note)
 			}
 		}
 	}
 
 	for _, note := range w.fleetNotes {
-		p.writeComment("%s", note)
+		buf.writeComment("%s", note)
 	}
 
 	if w.Missing != nil {
-		p.writeLine("\n# By hand:")
+		buf.writeLine("\n# By hand:")
 	}
 	for _, sentence := range w.Missing {
-		p.writeLine(`printf '%%s: %%s\n' "$0" %s >&2`, shell.Quote(human.EscapeControls(sentence)))
+		buf.writeLine(`printf '%%s: %%s\n' "$0" %s >&2`, shell.Quote(human.EscapeControls(sentence)))
 	}
 }
 
@@ -270,34 +270,34 @@ func (w *scriptWriter) poolNames() (names []string) {
 
 // renderCommands returns the part of the script that starts the processes for its argument.
 func (w *scriptWriter) renderCommands() string {
-	var p scriptBuffer
-	p.writeLine("%s", argumentGuard)
-	p.writeLine(`case "${1:-0}" in`)
+	var buf scriptBuffer
+	buf.writeLine("%s", argumentGuard)
+	buf.writeLine(`case "${1:-0}" in`)
 	choices := []string{"0", "one"}
-	w.writeNodes(&p)
+	w.writeNodes(&buf)
 
-	p.writeLine("one)")
-	w.writeSingle(&p, 0, w.standaloneCommand)
+	buf.writeLine("one)")
+	w.writeSingle(&buf, 0, w.standaloneCommand)
 	if w.numNodes > 1 {
 		choices[0] = fmt.Sprint("0..", w.numNodes-1)
 	}
 	if len(w.poolCommands) > 1 {
 		for i, name := range w.poolNames() {
-			p.writeLine("%s)", name)
-			w.writeSingle(&p, i, w.poolCommands[i])
+			buf.writeLine("%s)", name)
+			w.writeSingle(&buf, i, w.poolCommands[i])
 			choices = append(choices, name)
 		}
 	}
 
-	p.writeLine("*)\necho \"usage: $0 [%s]\" >&2\nexit 2\n;;\nesac", strings.Join(choices, "|"))
-	return p.String()
+	buf.writeLine("*)\necho \"usage: $0 [%s]\" >&2\nexit 2\n;;\nesac", strings.Join(choices, "|"))
+	return buf.String()
 }
 
 // writeNodes writes a branch for each node.
-func (w *scriptWriter) writeNodes(p *scriptBuffer) {
+func (w *scriptWriter) writeNodes(buf *scriptBuffer) {
 	rest := w.instances
 	for node := range w.numNodes {
-		p.writeLine("%d)\nnodes %d", node, w.numNodes)
+		buf.writeLine("%d)\nnodes %d", node, w.numNodes)
 		for len(rest) > 0 && rest[0].firstNode <= node {
 			in := rest[0]
 			pool := &w.Plan.Pools[in.poolIndex]
@@ -307,11 +307,11 @@ func (w *scriptWriter) writeNodes(p *scriptBuffer) {
 				place.Port = `"` + portExpr(in.index) + `"`
 			}
 
-			p.writeComment("%s %d, on %s",
+			buf.writeComment("%s %d, on %s",
 				strings.TrimSpace(pool.Name+" instance"),
 				in.index,
 				human.Plural(in.gpusPerNode, strings.TrimSpace(pool.GPUName()+" GPU")))
-			p.writeBackgroundCommand(w.poolCommands[in.poolIndex].At(place))
+			buf.writeBackgroundCommand(w.poolCommands[in.poolIndex].At(place))
 
 			// An instance that continues on the next node stays at the head of rest.
 			if place.Rank < in.numNodes-1 {
@@ -321,9 +321,9 @@ func (w *scriptWriter) writeNodes(p *scriptBuffer) {
 		}
 
 		if node == 0 {
-			w.writeRouters(p)
+			w.writeRouters(buf)
 		}
-		p.writeLine(";;")
+		buf.writeLine(";;")
 	}
 }
 
@@ -341,7 +341,7 @@ func (w *scriptWriter) placeOf(in instance, rank int) servercmd.Place {
 	}
 }
 
-func (w *scriptWriter) writeRouters(p *scriptBuffer) {
+func (w *scriptWriter) writeRouters(buf *scriptBuffer) {
 	for bucket, command := range w.routerCommands {
 		shifted := func(name string) string {
 			if bucket == 0 {
@@ -351,11 +351,11 @@ func (w *scriptWriter) writeRouters(p *scriptBuffer) {
 		}
 
 		if b := &w.Plan.Buckets[bucket]; len(w.routerCommands) > 1 {
-			p.writeComment("The bucket %s is for %s. Its router listens on PORT + %d.",
+			buf.writeComment("The bucket %s is for %s. Its router listens on PORT + %d.",
 				cmp.Or(b.Name, fmt.Sprint(bucket)), promptRangeText(b), bucket)
 		}
 		if command != "" {
-			p.writeBackgroundCommand(nil, fmt.Sprintf(
+			buf.writeBackgroundCommand(nil, fmt.Sprintf(
 				`%s --host "$HOST" --port %s --prometheus-host "$HOST" --prometheus-port %s`,
 				command, shifted("PORT"), shifted("METRICS_PORT")))
 		}
@@ -363,30 +363,30 @@ func (w *scriptWriter) writeRouters(p *scriptBuffer) {
 }
 
 // writeSingle writes the branch that starts one instance of a pool, on whichever GPUs are visible.
-func (w *scriptWriter) writeSingle(p *scriptBuffer, pool int, line *servercmd.Line) {
+func (w *scriptWriter) writeSingle(buf *scriptBuffer, pool int, line *servercmd.Line) {
 	in := w.instances[slices.IndexFunc(w.instances, func(in instance) bool { return in.poolIndex == pool })]
 	in.firstNode = 0
-	p.writeLine("nodes %d", in.numNodes)
+	buf.writeLine("nodes %d", in.numNodes)
 	if in.numNodes == 1 {
-		p.writeBackgroundCommand(line.At(w.placeOf(in, 0)))
-		p.writeLine(";;")
+		buf.writeBackgroundCommand(line.At(w.placeOf(in, 0)))
+		buf.writeLine(";;")
 		return
 	}
 
-	p.writeLine(`case "${2:-0}" in`)
+	buf.writeLine(`case "${2:-0}" in`)
 	for rank := range in.numNodes {
-		p.writeLine("%d)", rank)
-		p.writeBackgroundCommand(line.At(w.placeOf(in, rank)))
-		p.writeLine(";;")
+		buf.writeLine("%d)", rank)
+		buf.writeBackgroundCommand(line.At(w.placeOf(in, rank)))
+		buf.writeLine(";;")
 	}
-	p.writeLine("*)\necho \"usage: $0 $1 [0..%d]\" >&2\nexit 2\n;;\nesac\n;;", in.numNodes-1)
+	buf.writeLine("*)\necho \"usage: $0 $1 [0..%d]\" >&2\nexit 2\n;;\nesac\n;;", in.numNodes-1)
 }
 
 // renderSingle returns [Script].Single. It must follow [scriptWriter.renderScript], which registers the variables.
 func (w *scriptWriter) renderSingle() string {
-	var p scriptBuffer
-	w.writeImages(&p)
-	w.writeVariables(&p)
+	var buf scriptBuffer
+	w.writeImages(&buf)
+	w.writeVariables(&buf)
 
 	for i := range w.poolCommands {
 		in := w.instances[slices.IndexFunc(w.instances, func(in instance) bool { return in.poolIndex == i })]
@@ -394,11 +394,11 @@ func (w *scriptWriter) renderSingle() string {
 			return ""
 		}
 		if len(w.poolCommands) > 1 {
-			p.writeComment("%s", w.Plan.Pools[i].Name)
+			buf.writeComment("%s", w.Plan.Pools[i].Name)
 		}
-		p.writeLine("%s", w.localCommand(in))
+		buf.writeLine("%s", w.localCommand(in))
 	}
-	return p.String()
+	return buf.String()
 }
 
 const loopback = "127.0.0.1"

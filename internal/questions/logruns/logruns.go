@@ -33,7 +33,7 @@ type Set struct {
 type TempError struct{ error }
 
 // Open is [runs.OpenGroups] for paths that may be logs.
-func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
+func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	// Replace each log by the temporary runs of its loads.
 	nameByDir := map[string]string{}
 	hitRatioByDir := map[string]*float64{}
@@ -48,20 +48,20 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 				continue
 			}
 
-			sources, err := l.Sources(path, slices.Concat(paths...))
+			sources, err := s.Sources(path, slices.Concat(paths...))
 			if err != nil {
 				return nil, err
 			}
-			for _, s := range sources {
-				dir, err := l.Write(s)
+			for _, source := range sources {
+				dir, err := s.Write(source)
 				if err != nil {
 					return nil, err
 				}
-				hitRatioByDir[dir], err = prefixHitRatio(s)
+				hitRatioByDir[dir], err = prefixHitRatio(source)
 				if err != nil {
 					return nil, err
 				}
-				nameByDir[dir] = s.Name
+				nameByDir[dir] = source.Name
 				runPaths[g] = append(runPaths[g], dir)
 			}
 		}
@@ -79,22 +79,22 @@ func (l *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 }
 
 // prefixHitRatio returns [runs.Run].PrefixHitRatio.
-func prefixHitRatio(s *measurement.Source) (*float64, error) {
-	if s.Trace == nil {
+func prefixHitRatio(source *measurement.Source) (*float64, error) {
+	if source.Trace == nil {
 		return nil, nil
 	}
-	if about := rundir.TraceOf(s.Trace); !about.Recording || optional.Or(about.RecordedHitRatio, 0) > 0 {
+	if about := rundir.TraceOf(source.Trace); !about.Recording || optional.Or(about.RecordedHitRatio, 0) > 0 {
 		return nil, nil
 	}
-	ratio, err := transform.ReuseOf(s.Trace)
+	ratio, err := transform.ReuseOf(source.Trace)
 	return &ratio, err
 }
 
 // IsCallLog reports whether a path is the file that the recorder leaves beside one of the recordings of a side,
 // which *.jsonl matches too.
-func IsCallLog(path string, side []string) bool {
+func IsCallLog(path string, group []string) bool {
 	recording, ok := strings.CutSuffix(path, record.CallsSuffix)
-	return ok && slices.Contains(side, recording)
+	return ok && slices.Contains(group, recording)
 }
 
 // logName returns a log's name without its folder, unless another argument has that name too.
@@ -119,12 +119,12 @@ func IsLog(path string) bool {
 }
 
 // Sources reads a log or a result. If one of the other arguments is a run of it, it is read as in that run.
-func (l *Set) Sources(path string, others []string) ([]*measurement.Source, error) {
+func (s *Set) Sources(path string, others []string) ([]*measurement.Source, error) {
 	settings, simulated := settingsOfItsRun(path, others)
-	l.reader.Stages = !l.Whole && !simulated
-	l.reader.Open = fitting.Opener(settings)
+	s.reader.Stages = !s.Whole && !simulated
+	s.reader.Open = fitting.Opener(settings)
 
-	sources, err := l.reader.Sources(path)
+	sources, err := s.reader.Sources(path)
 	if err != nil {
 		const inputs = "the folder of a run, as --out writes it, a log with measured times, or a benchmark's result"
 		userErr := usererr.Of(err)
@@ -137,15 +137,15 @@ func (l *Set) Sources(path string, others []string) ([]*measurement.Source, erro
 }
 
 // Write returns the folder of a source's run.
-func (l *Set) Write(s *measurement.Source) (string, error) {
-	dir, err := l.reader.TempDir()
+func (s *Set) Write(source *measurement.Source) (string, error) {
+	dir, err := s.reader.TempDir()
 	if err != nil {
 		return "", TempError{err}
 	}
 
 	dir = filepath.Join(dir, "log")
-	if err := s.WriteRun(dir, l.Tool); err != nil {
-		return "", fmt.Errorf("%s: %w", s.Name, err)
+	if err := source.WriteRun(dir, s.Tool); err != nil {
+		return "", fmt.Errorf("%s: %w", source.Name, err)
 	}
 	return dir, nil
 }
@@ -171,4 +171,4 @@ func settingsOfItsRun(path string, others []string) (settings config.Trace, foun
 }
 
 // Close removes the temporary folders.
-func (l *Set) Close() { l.reader.Close() }
+func (s *Set) Close() { s.reader.Close() }

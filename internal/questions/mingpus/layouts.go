@@ -32,14 +32,14 @@ type startAttempt struct {
 
 // newLayoutSearch returns the search for the layouts that hold a configuration's max_model_len. It lowers the default
 // of max_num_seqs if a server then starts, as the search for a fleet does.
-func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
-	search := &deploy.LayoutSearch[layout]{Context: *b.Written().Engine.MaxModelLen}
+func newLayoutSearch(base *config.Base) *deploy.LayoutSearch[layout] {
+	search := &deploy.LayoutSearch[layout]{Context: *base.Written().Engine.MaxModelLen}
 	search.Resolve = func(l layout) (*deploy.Deployment, error) {
-		s, err := resolveLayout(b, l)
+		attempt, err := resolveLayout(base, l)
 		if err != nil {
 			return nil, err
 		}
-		return &s.pool.Deployment, nil
+		return &attempt.pool.Deployment, nil
 	}
 
 	search.Mend = func(l layout) (layout, bool) {
@@ -49,11 +49,11 @@ func newLayoutSearch(b *config.Base) *deploy.LayoutSearch[layout] {
 			if sequences == 0 || !canStart(search, lowered) {
 				return nil
 			}
-			s, _ := resolveLayout(b, lowered)
-			return s.pool
+			attempt, _ := resolveLayout(base, lowered)
+			return attempt.pool
 		}
 
-		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: b.Mentions(tunable.MaxNumSeqs)}.Limits()
+		sequences, _, ok := sweep.Repair{Start: start, FixedSequences: base.Mentions(tunable.MaxNumSeqs)}.Limits()
 		lowered[tunable.MaxNumSeqs] = sequences
 		return lowered, ok
 	}
@@ -68,10 +68,10 @@ func canStart[L any](search *deploy.LayoutSearch[L], l L) bool {
 
 // startFirstLayout returns the server in the first of some layouts that starts, or else one with a reason. The error is
 // that of a configuration which is invalid in any of them.
-func startFirstLayout(b *config.Base, layouts []layout) (startAttempt, error) {
-	search := newLayoutSearch(b)
+func startFirstLayout(base *config.Base, layouts []layout) (startAttempt, error) {
+	search := newLayoutSearch(base)
 	for l := range search.Starting(layouts) {
-		return resolveLayout(b, l)
+		return resolveLayout(base, l)
 	}
 
 	if i := slices.IndexFunc(search.Errors, func(err error) bool { return !isLayoutError(err) }); i >= 0 {
@@ -87,35 +87,35 @@ func startFirstLayout(b *config.Base, layouts []layout) (startAttempt, error) {
 
 // startUserLayout is [startFirstLayout] for the layout that the user has stated. Its settings name the parallel sizes,
 // as those of a layout that was searched for do.
-func startUserLayout(b *config.Base) (startAttempt, error) {
-	s, err := startFirstLayout(b, unchangedLayouts)
-	if s.pool == nil {
-		return s, err
+func startUserLayout(base *config.Base) (startAttempt, error) {
+	attempt, err := startFirstLayout(base, unchangedLayouts)
+	if attempt.pool == nil {
+		return attempt, err
 	}
 
-	sizes := parallelSizes(b, nil)
+	sizes := parallelSizes(base, nil)
 	settings := layout{tunable.TensorParallel: sizes.TP, tunable.PipelineParallel: sizes.PP}
-	maps.Copy(settings, s.Settings)
-	s.Settings = settings
-	return s, nil
+	maps.Copy(settings, attempt.Settings)
+	attempt.Settings = settings
+	return attempt, nil
 }
 
 func isLayoutError(err error) bool { return errors.As(err, new(*invalid.LayoutError)) }
 
 // candidateLayouts lists the layouts to try for a configuration. The user's other parallel sizes stay. weights is the
 // size of the whole model.
-func candidateLayouts(b *config.Base, weights float64, ownedGPUs int) []layout {
-	latency := &b.Written().Latency
-	gpu, gpuErr := b.Loader().GPU(latency.GPU)
+func candidateLayouts(base *config.Base, weights float64, ownedGPUs int) []layout {
+	latency := &base.Written().Latency
+	gpu, gpuErr := base.Loader().GPU(latency.GPU)
 	if gpuErr != nil {
 		return unchangedLayouts
 	}
 
-	model, _ := b.Loader().Model(latency.ModelName) // its size is known
+	model, _ := base.Loader().Model(latency.ModelName) // its size is known
 	choices := layoutChoices{
 		ownedGPUs: ownedGPUs,
-		onlyTP:    b.Written().Engine.DPSize > 1 || b.Fixes(tunable.PipelineParallel),
-		triesEP:   model.MoE() && !b.Mentions(tunable.ExpertParallel) && !b.Mentions(tunable.AllExpertParallel),
+		onlyTP:    base.Written().Engine.DPSize > 1 || base.Fixes(tunable.PipelineParallel),
+		triesEP:   model.MoE() && !base.Mentions(tunable.ExpertParallel) && !base.Mentions(tunable.AllExpertParallel),
 	}
 	if latency.Experts == nil { // experts may stay in host memory
 		choices.minGPUs = weights / gpu.Memory
@@ -166,11 +166,11 @@ func (c layoutChoices) list() (list []layout) {
 }
 
 // resolveLayout applies a layout to a configuration.
-func resolveLayout(b *config.Base, l layout) (startAttempt, error) {
+func resolveLayout(base *config.Base, l layout) (startAttempt, error) {
 	for _, key := range slices.Sorted(maps.Keys(l)) {
-		b = withSetting(b, key, l[key])
+		base = withSetting(base, key, l[key])
 	}
-	point, err := b.Resolve()
+	point, err := base.Resolve()
 	if err != nil {
 		return startAttempt{}, err
 	}
@@ -185,16 +185,16 @@ func resolveLayout(b *config.Base, l layout) (startAttempt, error) {
 		Layout:   pool.Layout().String(),
 		Settings: l,
 	}
-	return startAttempt{Instance: instance, base: b, point: point, pool: pool}, nil
+	return startAttempt{Instance: instance, base: base, point: point, pool: pool}, nil
 }
 
 // longestContext returns the model's whole context if the server starts with it, and otherwise the most steps of
 // [deploy.ContextStep] tokens with which it does.
-func (s *startAttempt) longestContext() int {
+func (a *startAttempt) longestContext() int {
 	fits := func(context int) bool {
-		return canStart(newLayoutSearch(withSetting(s.base, tunable.MaxModelLen, context)), nil)
+		return canStart(newLayoutSearch(withSetting(a.base, tunable.MaxModelLen, context)), nil)
 	}
-	fullContext := cmp.Or(s.pool.Sharded.Model.Positions, s.pool.Longest())
+	fullContext := cmp.Or(a.pool.Sharded.Model.Positions, a.pool.Longest())
 	if fits(fullContext) {
 		return fullContext
 	}
@@ -202,5 +202,5 @@ func (s *startAttempt) longestContext() int {
 	steps := sort.Search(fullContext/deploy.ContextStep, func(i int) bool {
 		return !fits((i + 1) * deploy.ContextStep)
 	})
-	return max(steps*deploy.ContextStep, s.pool.LongestRequest())
+	return max(steps*deploy.ContextStep, a.pool.LongestRequest())
 }

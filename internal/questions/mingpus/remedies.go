@@ -51,8 +51,8 @@ func appendRemedies[S any](message *usererr.Error, sentences []S) *usererr.Error
 
 // Remedies describes the changes with which a refused server starts, or says why there are none.
 func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
-	s := &remedySearch{Retry: retry}
-	if sizes := s.startingSizes(); sizes != nil {
+	search := &remedySearch{Retry: retry}
+	if sizes := search.startingSizes(); sizes != nil {
 		return []fmt.Stringer{usererr.Words("Use %s.", usererr.Or(sizes))}
 	}
 
@@ -68,14 +68,14 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 		return true
 	}
 
-	shortage, lacksMemory := errors.AsType[*capacity.Shortage](s.Cause)
+	shortage, lacksMemory := errors.AsType[*capacity.Shortage](search.Cause)
 	if lacksMemory && shortage.Utilization > 0 {
-		offer(s.tryStrategy(singleValueStrategy(tunable.GPUMemoryUtilization, shortage.Utilization, true)), "")
+		offer(search.tryStrategy(singleValueStrategy(tunable.GPUMemoryUtilization, shortage.Utilization, true)), "")
 	}
 
-	withSameLimits := s.tryStrategy(remedyStrategy{candidates: s.otherLayouts})
-	withLowerLimits := s.tryStrategy(remedyStrategy{candidates: s.otherLayouts, lowersLimits: true})
-	reason := s.lastReason
+	withSameLimits := search.tryStrategy(remedyStrategy{candidates: search.otherLayouts})
+	withLowerLimits := search.tryStrategy(remedyStrategy{candidates: search.otherLayouts, lowersLimits: true})
+	reason := search.lastReason
 	if !offer(withSameLimits, "") {
 		offer(withLowerLimits, "")
 	} else if withLowerLimits != nil && withLowerLimits.numGPUs < withSameLimits.numGPUs {
@@ -84,7 +84,7 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
 		if lacksMemory &&
-			offer(s.tryStrategy(singleValueStrategy(tunable.Weights, format.Name, true)),
+			offer(search.tryStrategy(singleValueStrategy(tunable.Weights, format.Name, true)),
 				", for a quantized checkpoint") {
 			break
 		}
@@ -93,10 +93,10 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 	switch {
 	case sentences != nil:
 		return sentences
-	case withSameLimits != nil && s.OwnedGPUs == 0:
-		return s.explainNoRemedy(withSameLimits, reason)
+	case withSameLimits != nil && search.OwnedGPUs == 0:
+		return search.explainNoRemedy(withSameLimits, reason)
 	}
-	return s.explainNoRemedy(withLowerLimits, reason)
+	return search.explainNoRemedy(withLowerLimits, reason)
 }
 
 // explainNoRemedy says what stands against the smallest layout that starts, or else why none does.

@@ -72,11 +72,11 @@ func caveat(r *study.Recommendation) string {
 }
 
 // describeFit says whether the model fits on the GPUs that the user has named, or is "" if the user named none.
-func describeFit(r *study.Recommendation) string {
-	ownedGPUs := r.Search.MaxGPUs
+func describeFit(answer *study.Recommendation) string {
+	ownedGPUs := answer.Search.MaxGPUs
 	var names, tooFew, enough, refused []string
 	var userLayout string
-	for _, row := range r.Smallest {
+	for _, row := range answer.Smallest {
 		names = append(names, row.GPU)
 		if row.Refused != nil {
 			refused = append(refused, row.GPU)
@@ -88,11 +88,11 @@ func describeFit(r *study.Recommendation) string {
 		}
 	}
 
-	first := r.Smallest[0]
-	exceedsOneGPU := ownedGPUs == 0 && !first.Given && first.GPUs > 1 && r.Size.Weights > first.Memory
-	doesNotFit := fmt.Sprint(r.Size.Model, " does not fit on ", max(ownedGPUs, 1), " × ")
+	first := answer.Smallest[0]
+	exceedsOneGPU := ownedGPUs == 0 && !first.Given && first.GPUs > 1 && answer.Size.Weights > first.Memory
+	doesNotFit := fmt.Sprint(answer.Size.Model, " does not fit on ", max(ownedGPUs, 1), " × ")
 	doesNotStart := fmt.Sprintf("Your server (%s, %s) does not start on %s.",
-		r.Size.Model, userLayout, strings.Join(refused, " or "))
+		answer.Size.Model, userLayout, strings.Join(refused, " or "))
 
 	switch {
 	case refused != nil && len(names) == 1 && first.GPUs > 0:
@@ -103,16 +103,16 @@ func describeFit(r *study.Recommendation) string {
 		return doesNotStart
 	case len(names) == 1 && (tooFew != nil || exceedsOneGPU):
 		return fmt.Sprint(doesNotFit, first.GPU, ". It fits on ", first.GPUs, ".")
-	case tooFew != nil && !Fits(r):
+	case tooFew != nil && !Fits(answer):
 		return doesNotFit + "any of these GPUs."
 	case tooFew != nil:
 		return doesNotFit + strings.Join(tooFew, " or ") + "."
-	case !Fits(r):
-		return r.Size.Model + " does not start on these GPUs."
+	case !Fits(answer):
+		return answer.Size.Model + " does not start on these GPUs."
 	case slices.Equal(names, CommonGPUs) && !first.Given:
 		return ""
 	}
-	return r.Size.Model + " fits on " + strings.Join(enough, " or ") + "."
+	return answer.Size.Model + " fits on " + strings.Join(enough, " or ") + "."
 }
 
 // describeRemedies says how much context fits where only the context does not, and whether an FP8 KV cache is enough.
@@ -144,7 +144,7 @@ func layoutLabel(in study.Instance) string {
 	return in.Layout
 }
 
-func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
+func gpuTable(answer *study.Recommendation) (table *screen.Table, footnote string) {
 	// A GPU count that needs a lower max_num_seqs gets a star, which the footnote explains.
 	var loweredLimits []int
 	gpuCountCell := func(in study.Instance) string {
@@ -156,14 +156,14 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 		return fmt.Sprint("*", in.GPUs)
 	}
 
-	formats := slices.Sorted(maps.Keys(r.Size.Quantized))
+	formats := slices.Sorted(maps.Keys(answer.Size.Quantized))
 	headers := []string{"GPU", "memory", "GPUs needed", "<layout", "longest context", "tokens/s per user"}
 	for _, format := range formats {
 		headers = append(headers, "GPUs ("+strings.ToUpper(format)+")")
 	}
 
-	t = screen.NewTable(headers...)
-	for _, row := range r.Smallest {
+	table = screen.NewTable(headers...)
+	for _, row := range answer.Smallest {
 		cells := []any{
 			row.GPU,
 			human.GB(row.Memory),
@@ -175,7 +175,7 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 		for _, format := range formats {
 			cells = append(cells, gpuCountCell(row.Quantized[format]))
 		}
-		t.Add(cells...)
+		table.Add(cells...)
 		if onAllGPUs := row.AllGPUs; onAllGPUs != nil {
 			cells = []any{
 				row.GPU,
@@ -185,7 +185,7 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 				countOrDash(float64(onAllGPUs.LongestContext)),
 				countOrDash(onAllGPUs.TokensPerS),
 			}
-			t.Add(append(cells, slices.Repeat([]any{""}, len(formats))...)...)
+			table.Add(append(cells, slices.Repeat([]any{""}, len(formats))...)...)
 		}
 	}
 
@@ -193,7 +193,7 @@ func gpuTable(r *study.Recommendation) (t *screen.Table, footnote string) {
 		footnote = fmt.Sprintf("* only with a smaller batch than the default, such as %s=%d",
 			tunable.MaxNumSeqs, slices.Min(loweredLimits))
 	}
-	return t, footnote
+	return table, footnote
 }
 
 func countOrDash(n float64) string {

@@ -15,35 +15,35 @@ import (
 )
 
 // hasServersLayout reports whether the command of the user's server states a parallel size.
-func hasServersLayout(b *config.Base) bool {
-	isFromServer := func(key string) bool { return b.Mentions(key) && !b.Fixes(key) }
+func hasServersLayout(base *config.Base) bool {
+	isFromServer := func(key string) bool { return base.Mentions(key) && !base.Fixes(key) }
 	sizes := []string{tunable.TensorParallel, tunable.PipelineParallel, tunable.DataParallel}
-	return b.Fleet() != nil &&
-		!b.Fixes(tunable.TensorParallel) &&
-		(slices.ContainsFunc(sizes, isFromServer) || numReplicas(b) > 1)
+	return base.Fleet() != nil &&
+		!base.Fixes(tunable.TensorParallel) &&
+		(slices.ContainsFunc(sizes, isFromServer) || numReplicas(base) > 1)
 }
 
 // numReplicas returns the number of independent engines that the server's command starts.
-func numReplicas(b *config.Base) int {
-	return max(1, b.Fleet().Pools[0].Command().Ranks()/
-		max(1, b.Written().Engine.DPSize))
+func numReplicas(base *config.Base) int {
+	return max(1, base.Fleet().Pools[0].Command().Ranks()/
+		max(1, base.Written().Engine.DPSize))
 }
 
 // withServersContext states the context that the user's server must hold. Without a limit, vLLM starts only if it
 // holds the model's whole context.
-func withServersContext(b *config.Base) *config.Base {
-	c := b.Written()
-	model, modelErr := b.Loader().Model(c.Latency.ModelName)
+func withServersContext(base *config.Base) *config.Base {
+	c := base.Written()
+	model, modelErr := base.Loader().Model(c.Latency.ModelName)
 	needsFullContext := c.Engine.Backend == "vllm" && c.Engine.MaxModelLen == nil && !c.Engine.VLLM.AutoFit
 	if modelErr != nil || !needsFullContext || model.Positions == 0 {
-		return b
+		return base
 	}
-	return withSetting(b, tunable.MaxModelLen, cmp.Or(c.Latency.Positions, model.Positions))
+	return withSetting(base, tunable.MaxModelLen, cmp.Or(c.Latency.Positions, model.Positions))
 }
 
 // parallelSizes returns the parallel sizes of a configuration in a layout, without those of the experts.
-func parallelSizes(b *config.Base, l layout) work.Layout {
-	c := b.Written()
+func parallelSizes(base *config.Base, l layout) work.Layout {
+	c := base.Written()
 	return work.Layout{
 		TP: cmp.Or(l[tunable.TensorParallel], c.Engine.TensorParallelSize), DP: c.Engine.DPSize,
 		PP: cmp.Or(l[tunable.PipelineParallel], c.Latency.Pipeline, 1),
@@ -52,12 +52,12 @@ func parallelSizes(b *config.Base, l layout) work.Layout {
 
 // failingUserLayout returns the layout of the user's server with a reason, if it does not start as it stands on the
 // owned GPUs. Otherwise it returns nil.
-func failingUserLayout(b *config.Base, ownedGPUs int) (*study.Instance, error) {
-	sizes := parallelSizes(b, nil)
-	sizes.DP *= numReplicas(b)
+func failingUserLayout(base *config.Base, ownedGPUs int) (*study.Instance, error) {
+	sizes := parallelSizes(base, nil)
+	sizes.DP *= numReplicas(base)
 	instance := &study.Instance{GPUs: sizes.GPUs(), Layout: sizes.String()}
 
-	switch refusal, err := newLayoutSearch(b).Obstacle(nil); {
+	switch refusal, err := newLayoutSearch(base).Obstacle(nil); {
 	case isLayoutError(err):
 		instance.Reason = usererr.Of(err).Statement()
 	case err != nil:
@@ -73,18 +73,18 @@ func failingUserLayout(b *config.Base, ownedGPUs int) (*study.Instance, error) {
 }
 
 // addRemedies says in a row what the user can do if some layouts hold the weights, but none holds the context.
-func addRemedies(row *study.Smallest, b *config.Base, layouts []layout) {
-	b = withOneRequest(b, deploy.ContextStep)                // it must fit the shortest context
-	if s, _ := startFirstLayout(b, layouts); s.pool != nil { // with an error it has no pool
+func addRemedies(row *study.Smallest, base *config.Base, layouts []layout) {
+	base = withOneRequest(base, deploy.ContextStep)                         // it must fit the shortest context
+	if attempt, _ := startFirstLayout(base, layouts); attempt.pool != nil { // with an error it has no pool
 		return
 	}
 
 	// The first remedy is a shorter context, on as many GPUs as the layouts allow.
 	mostGPUsFirst := func(x, y layout) int {
-		return parallelSizes(b, y).GPUs() - parallelSizes(b, x).GPUs()
+		return parallelSizes(base, y).GPUs() - parallelSizes(base, x).GPUs()
 	}
 	layouts = slices.SortedStableFunc(slices.Values(layouts), mostGPUsFirst)
-	short, _ := startFirstLayout(withSetting(b, tunable.MaxModelLen, deploy.ContextStep), layouts)
+	short, _ := startFirstLayout(withSetting(base, tunable.MaxModelLen, deploy.ContextStep), layouts)
 	if short.pool == nil {
 		return
 	}
@@ -94,7 +94,7 @@ func addRemedies(row *study.Smallest, b *config.Base, layouts []layout) {
 	if short.pool.Sharded.Cache.Bytes <= precision.FP8.Bytes {
 		return
 	}
-	fp8, _ := startFirstLayout(withSetting(b, tunable.KVCache, precision.FP8.Name), layouts)
+	fp8, _ := startFirstLayout(withSetting(base, tunable.KVCache, precision.FP8.Name), layouts)
 	row.FP8Cache = &study.Server{Instance: fp8.Instance}
 	if fp8.pool != nil {
 		row.FP8Cache.LongestContext = fp8.longestContext()

@@ -221,21 +221,21 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 
 // robustnessSteps returns the steps that find out how much the best fleet depends on the load, the memory and the
 // latency model.
-func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, a *Answer) (steps []answerStep) {
+func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, answer *Answer) (steps []answerStep) {
 	if s.Maximize == "" { // the highest load leaves no margin
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) {
-			return findHeadroom(sweep.WithPurpose(ctx, study.OfHeadroom), sel, best, a)
+			return findHeadroom(sweep.WithPurpose(ctx, study.OfHeadroom), sel, best, answer)
 		})
 	}
 
 	steps = append(steps,
 		func(ctx context.Context) (_ metrics.Findings, err error) {
-			a.holdsAtUsualUtilization, err = holdsAtUsualUtilization(ctx, sel, best)
+			answer.holdsAtUsualUtilization, err = holdsAtUsualUtilization(ctx, sel, best)
 			return nil, err
 		},
-		func(ctx context.Context) (metrics.Findings, error) { return s.sizeVariants(ctx, sel, best, a) },
+		func(ctx context.Context) (metrics.Findings, error) { return s.sizeVariants(ctx, sel, best, answer) },
 		func(ctx context.Context) (metrics.Findings, error) {
-			return nil, checkErrorRanges(ctx, s.trialBuilder, best, a)
+			return nil, checkErrorRanges(ctx, s.trialBuilder, best, answer)
 		},
 		func(ctx context.Context) (metrics.Findings, error) {
 			return checkFragility(ctx, sel.Uses().Checks, best)
@@ -249,21 +249,21 @@ func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, a *
 		func(ctx context.Context) (metrics.Findings, error) { return checkCommonStart(ctx, sel.Given(), best) },
 	)
 
-	if s.skipsOffScreenRuns(a) {
+	if s.skipsOffScreenRuns(answer) {
 		return steps
 	}
 	return append(steps, func(ctx context.Context) (metrics.Findings, error) {
-		return runOneFewer(ctx, sel, best, a)
+		return runOneFewer(ctx, sel, best, answer)
 	})
 }
 
 // skipsOffScreenRuns reports whether an answer may lack the metrics that decide nothing on its first screen.
-func (s *Study) skipsOffScreenRuns(a *Answer) bool { return s.OnlyScreen && a.Search.Brief }
+func (s *Study) skipsOffScreenRuns(answer *Answer) bool { return s.OnlyScreen && answer.Search.Brief }
 
 // mixedEngineFindings warns if the fleets that an answer compares have several engines.
-func mixedEngineFindings(a *Answer) metrics.Findings {
-	compared := slices.Clone(a.Best.Deployments)
-	for _, other := range a.Alternatives {
+func mixedEngineFindings(answer *Answer) metrics.Findings {
+	compared := slices.Clone(answer.Best.Deployments)
+	for _, other := range answer.Alternatives {
 		if other.Fleet != nil {
 			compared = append(compared, other.Fleet.Deployments...)
 		}

@@ -19,9 +19,9 @@ import (
 // testAssumptions asks the question under the opposite of each assumption. If the answer has no best fleet, only
 // the sensitivity cases run that could give it one. It returns those that it has tried.
 func (s *Study) testAssumptions(
-	ctx context.Context, sel *search.Selection, fleet *search.Outcome, a *Answer,
+	ctx context.Context, sel *search.Selection, fleet *search.Outcome, answer *Answer,
 ) ([]*sweep.SensitivityCase, error) {
-	isAnswer := a.Best != nil
+	isAnswer := answer.Best != nil
 	limit := search.UpTo(s.MaxGPUs)
 	cases := fleet.Point.Opposites()
 	if isAnswer {
@@ -33,16 +33,16 @@ func (s *Study) testAssumptions(
 	results, err := search.MapParallel(ctx, s.trialBuilder, cases, func(
 		ctx context.Context, sensitivity *sweep.SensitivityCase,
 	) (*study.Dependence, error) {
-		if s.Maximize == "" || (isAnswer && a.MaxLoad == nil) {
+		if s.Maximize == "" || (isAnswer && answer.MaxLoad == nil) {
 			return sel.Moves(ctx, sensitivity, fleet, isAnswer, limit)
 		}
-		maxLoad := *cmp.Or(a.MaxLoad, new(0.0))
+		maxLoad := *cmp.Or(answer.MaxLoad, new(0.0))
 		return sel.LoadUnder(ctx, sensitivity, fleet, s.Maximize, cmp.Or(maxLoad, s.firstLoad()), maxLoad)
 	})
 
 	for _, d := range results {
 		if d != nil {
-			a.DependsOn = append(a.DependsOn, *d)
+			answer.DependsOn = append(answer.DependsOn, *d)
 		}
 	}
 	return cases, err
@@ -60,7 +60,7 @@ type serverVariant struct {
 
 // setInPools returns the change that gives a key its value in each pool of any fleet.
 func setInPools(key string, value func(*run.Pool) any) func(*sweep.Point) []keys.Assignment {
-	return func(p *sweep.Point) []keys.Assignment { return p.InPools(key, value) }
+	return func(point *sweep.Point) []keys.Assignment { return point.InPools(key, value) }
 }
 
 // usualSequences is the limit on the sequences of a pass with which a lower one of the user's is compared.

@@ -32,30 +32,30 @@ func (s *Study) configureBatchJob() (err error) {
 
 // cheaperJobFindings warns if one of the fleets that were compared does the best fleet's job for clearly less in all.
 // The search ranks fleets by the price of an hour, and a dearer one may end much sooner.
-func cheaperJobFindings(a *Answer) (findings metrics.Findings) {
+func cheaperJobFindings(answer *Answer) (findings metrics.Findings) {
 	const maxCostRatio = 0.95
-	if a.Best.Job == nil {
+	if answer.Best.Job == nil {
 		return nil
 	}
 
 	var rivals []*study.Fleet
-	for _, c := range a.Comparisons {
+	for _, c := range answer.Comparisons {
 		rivals = append(rivals, c.Fleet)
 	}
-	for _, other := range a.Alternatives {
+	for _, other := range answer.Alternatives {
 		if !other.Advisory { // it lost for its router, and not for its price
 			rivals = append(rivals, other.Fleet)
 		}
 	}
 
-	cheapest := a.Best
+	cheapest := answer.Best
 	for _, f := range rivals {
 		if f != nil && f.Job != nil && f.Job.Cost() < cheapest.Job.Cost() {
 			cheapest = f
 		}
 	}
 
-	if costRatio := cheapest.Job.Cost() / a.Best.Job.Cost(); costRatio < maxCostRatio {
+	if costRatio := cheapest.Job.Cost() / answer.Best.Job.Cost(); costRatio < maxCostRatio {
 		findings.Add("cheaper_job",
 			"The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
 			human.Duration(cheapest.Job.EndMs), 100*(1-costRatio), cheapest.System)

@@ -33,16 +33,16 @@ func cacheLimitingKeys(scope *space.Scope, best *search.Outcome) []string {
 
 // cacheSettings returns what the keys of a file lack to give the KV caches of a point, or nil. It prefers a memory
 // utilization to a size, which would stay the same if the file is run with another GPU or layout.
-func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, key string) {
+func cacheSettings(file *config.Base, point *sweep.Point) (set []keys.Assignment, key string) {
 	givesSameCaches := func(set []keys.Assignment) bool {
-		return slices.EqualFunc(poolsOfKeys(file, set), p.Plan.Pools, func(a, b run.Pool) bool {
+		return slices.EqualFunc(poolsOfKeys(file, set), point.Plan.Pools, func(a, b run.Pool) bool {
 			return a.Engine.NumGPUBlocks == b.Engine.NumGPUBlocks
 		})
 	}
 
 	var sizes, utilizations []keys.Assignment
-	for i, section := range p.Sections {
-		e := p.Plan.Pools[i].Stated()
+	for i, section := range point.Sections {
+		e := point.Plan.Pools[i].Stated()
 		sizes = append(sizes, space.Assign(tunable.PoolKey(section, tunable.Blocks), e.NumGPUBlocks),
 			space.Assign(tunable.PoolKey(section, tunable.BlockSize), e.BlockSize))
 	}
@@ -55,7 +55,7 @@ func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, ke
 	for i, pool := range poolsOfKeys(file, sizes) {
 		if utilization, exists := pool.ShareFor(pool.Engine.NumGPUBlocks); exists {
 			utilizations = append(utilizations,
-				space.Assign(tunable.PoolKey(p.Sections[i], tunable.GPUMemoryUtilization), utilization))
+				space.Assign(tunable.PoolKey(point.Sections[i], tunable.GPUMemoryUtilization), utilization))
 		}
 	}
 	if givesSameCaches(utilizations) {

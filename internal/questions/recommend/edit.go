@@ -35,24 +35,24 @@ type deploymentEditor struct {
 }
 
 // editDeployment changes the question's deployment, if there is one, into the best fleet.
-func editDeployment(scope *space.Scope, best *search.Outcome, a *Answer) (findings metrics.Findings) {
-	e := &deploymentEditor{scope: scope, files: scope.Base.Deployment(), best: best.Point}
-	if e.files == nil {
+func editDeployment(scope *space.Scope, best *search.Outcome, answer *Answer) (findings metrics.Findings) {
+	editor := &deploymentEditor{scope: scope, files: scope.Base.Deployment(), best: best.Point}
+	if editor.files == nil {
 		return nil
 	}
 
 	// The files can be edited only if the pools and the engine stay. Otherwise the user must start new servers.
 	var targets []manifest.Target
-	if e.hasSamePools() {
-		for i := range e.files.Pools {
-			t, err := e.buildTarget(i)
+	if editor.hasSamePools() {
+		for i := range editor.files.Pools {
+			t, err := editor.buildTarget(i)
 			targets = append(targets, t)
-			a.NotEdited = cmp.Or(a.NotEdited, err)
+			answer.NotEdited = cmp.Or(answer.NotEdited, err)
 		}
 	} else {
-		for i := range e.best.Plan.Pools {
-			p := &e.best.Plan.Pools[i]
-			e.addManualStep("start %s of %s as the pool %q, with the command in %s",
+		for i := range editor.best.Plan.Pools {
+			p := &editor.best.Plan.Pools[i]
+			editor.addManualStep("start %s of %s as the pool %q, with the command in %s",
 				human.Plural(p.Instances, "server"),
 				p.Engine.Backend,
 				cmp.Or(p.Name, "all"),
@@ -60,28 +60,28 @@ func editDeployment(scope *space.Scope, best *search.Outcome, a *Answer) (findin
 		}
 	}
 
-	for i := range e.best.Plan.Pools {
-		if step := checkpointStep(scope.Base, e.best, i); step != "" {
-			e.addManualStep("%s", step)
+	for i := range editor.best.Plan.Pools {
+		if step := checkpointStep(scope.Base, editor.best, i); step != "" {
+			editor.addManualStep("%s", step)
 		}
 	}
-	if r := e.files.Router; r != nil && r.Outgrown(best.InFlight()) != "" {
-		e.addManualStep("%s", r.Outgrown(best.InFlight()))
+	if r := editor.files.Router; r != nil && r.Outgrown(best.InFlight()) != "" {
+		editor.addManualStep("%s", r.Outgrown(best.InFlight()))
 	}
 
-	edit, err := e.files.Edit(targets, e.manualSteps...)
-	a.NotEdited = cmp.Or(a.NotEdited, err)
-	if a.NotEdited == nil {
-		a.Edited = edit.Text
+	edit, err := editor.files.Edit(targets, editor.manualSteps...)
+	answer.NotEdited = cmp.Or(answer.NotEdited, err)
+	if answer.NotEdited == nil {
+		answer.Edited = edit.Text
 	}
 
-	a.Deployment = &study.Edit{
-		Files:   e.files.Files(),
+	answer.Deployment = &study.Edit{
+		Files:   editor.files.Files(),
 		Lines:   edit.Lines,
 		Changes: append([]string{}, edit.Changes...),
 		ByHand:  append([]string{}, edit.ByHand...),
 	}
-	a.Deployment.KeepsRouter = e.files.Router != nil && e.hasSamePools() && !e.replacesRouter
+	answer.Deployment.KeepsRouter = editor.files.Router != nil && editor.hasSamePools() && !editor.replacesRouter
 	if n := len(edit.ByHand); n > 0 {
 		findings.Add("edit_by_hand",
 			"Changing values is not enough to turn your deployment into the recommended fleet: take the %s by hand too.",
@@ -201,7 +201,7 @@ func (e *deploymentEditor) chooseEngineCount(i, currentEngines int) int {
 // addRouterSteps adds the steps that give a pool the best fleet's router, whose keys are among settings. Each server
 // starts so many engines.
 func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]json.RawMessage) {
-	p, role := &e.best.Plan.Pools[i], e.files.Pools[i].Role
+	pool, role := &e.best.Plan.Pools[i], e.files.Pools[i].Role
 	current := map[string]string{tunable.Router: "random"}
 	if r := e.files.Router; r != nil {
 		t, untranslatable := r.Translate(role)
@@ -214,13 +214,13 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 	}
 
 	// A single rank needs no router.
-	if p.Instances*p.Engine.DPSize == 1 {
+	if pool.Instances*pool.Engine.DPSize == 1 {
 		return
 	}
 
 	poolLabel := strings.TrimSpace(role + " servers")
-	if e.files.Router == nil && p.Router.Mode == routing.VLLMDP {
-		if p.Router.InstancesPerServer > engines { // the edit has parted the ranks that vLLM balanced
+	if e.files.Router == nil && pool.Router.Mode == routing.VLLMDP {
+		if pool.Router.InstancesPerServer > engines { // the edit has parted the ranks that vLLM balanced
 			e.addManualStep("put the router least_loaded in front of the %s, in place of vLLM's own balancer",
 				poolLabel)
 		}
@@ -231,9 +231,9 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 		delete(settings, s.Key)
 	}
 
-	if p.Router.Mode != current[tunable.Router] {
+	if pool.Router.Mode != current[tunable.Router] {
 		e.replacesRouter = true
-		e.addManualStep("put the router %s in front of the %s", p.Router.Mode, poolLabel)
+		e.addManualStep("put the router %s in front of the %s", pool.Router.Mode, poolLabel)
 	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if value := space.Unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") &&

@@ -16,16 +16,16 @@ import (
 // restrictToFit restricts the search to the deployment on which a fitted model or a table was measured. Its times do
 // not depend on the GPU or the layout, so one GPU would seem as fast as eight. A fit that names its deployment
 // supplies the keys that the user has not set.
-func restrictToFit(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
-	latency := &b.Written().Latency
-	if card := b.Loader().CorrectionOf(*latency); card != nil && card.Description == nil {
-		return fillFromCorrection(b, card)
+func restrictToFit(base *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
+	latency := &base.Written().Latency
+	if card := base.Loader().CorrectionOf(*latency); card != nil && card.Description == nil {
+		return fillFromCorrection(base, card)
 	}
-	if latency.Path == "" || space.IsRoofline(b) {
-		return b, nil
+	if latency.Path == "" || space.IsRoofline(base) {
+		return base, nil
 	}
 
-	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
+	if len(gpus) > 1 && !axes.Sets(base, "latency.path") {
 		return nil, usererr.New("--gpu names %d GPU types, but %s was measured on one", len(gpus), latency.Path).
 			Remedy("Give only the GPU that was measured.")
 	}
@@ -36,7 +36,7 @@ func restrictToFit(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base
 		tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel,
 	} {
 		for _, axis := range axes {
-			if grid := (sweep.Grid{axis}); grid.Sets(b, key) && !grid.Sets(b, "latency.path") {
+			if grid := (sweep.Grid{axis}); grid.Sets(base, key) && !grid.Sets(base, "latency.path") {
 				return nil, sweep.CannotVary(&axis, key).Because("the times of %s do not depend on it", latency.Path).
 					Remedy("Remove it, or give variants that each set latency.path too.")
 			}
@@ -45,12 +45,12 @@ func restrictToFit(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base
 
 	text, _ := textfile.ReadFile(latency.Path) // building the model reports a bad file
 	card, err := fit.ReadCard(latency.Path, text)
-	if err != nil || card.Settings == nil || card.Deployment == nil || axes.Sets(b, "latency.path") {
-		return b, nil
+	if err != nil || card.Settings == nil || card.Deployment == nil || axes.Sets(base, "latency.path") {
+		return base, nil
 	}
 
 	settings, deployment := card.Settings, card.Deployment
-	return fillUnsetKeys(b, []keyValue{
+	return fillUnsetKeys(base, []keyValue{
 		{tunable.GPU, settings.GPU},
 		{tunable.Model, settings.ModelName},
 		{tunable.Engine, deployment.Backend},

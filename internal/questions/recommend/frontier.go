@@ -104,38 +104,38 @@ func cycleOf(t trace.Trace, numCalls int) (*transform.Cycle, error) {
 
 // answerWithoutSLO returns the answer to a question that has no target.
 func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float64) (*Answer, error) {
-	a := newAnswer(f.space, modelError)
-	points, err := f.addTo(ctx, a)
+	answer := newAnswer(f.space, modelError)
+	points, err := f.addTo(ctx, answer)
 	if err != nil {
 		return nil, err
 	}
 
-	a.Findings.Join(f.space.Findings()...)
-	a.Search.Trials = len(points)
-	a.Results = f.resultTable(points)
+	answer.Findings.Join(f.space.Findings()...)
+	answer.Search.Trials = len(points)
+	answer.Results = f.resultTable(points)
 
 	for _, point := range points {
 		if point.Status == study.OK {
-			a.Trace = point.Trace()
-			a.bestTrial = point.Trial
+			answer.Trace = point.Trace()
+			answer.bestTrial = point.Trial
 			break
 		}
 	}
 
-	if len(a.Frontier) == 0 && points != nil {
+	if len(answer.Frontier) == 0 && points != nil {
 		reason := cmp.Or(points[0].Reason, "no run completed an output of several tokens, so none has a speed")
 		excluded := study.Exclusion{
 			Reason: reason,
 			Shapes: len(f.space.Shapes()),
 			Advice: points[0].ReasonAdvice,
 		}
-		a.Search.Excluded = append(a.Search.Excluded, excluded)
+		answer.Search.Excluded = append(answer.Search.Excluded, excluded)
 	}
-	return a, nil
+	return answer, nil
 }
 
 // addTo gives an answer its frontier. It returns the runs of whole fleets.
-func (f *frontierSearch) addTo(ctx context.Context, a *Answer) (points []*loadPoint, err error) {
+func (f *frontierSearch) addTo(ctx context.Context, answer *Answer) (points []*loadPoint, err error) {
 	pointsByGPU, err := search.MapParallel(ctx, f.scope.Lab,
 		space.GroupBy(f.space.Shapes(), func(shape *space.Shape) string { return shape.GPU }),
 		f.searchGPU)
@@ -144,21 +144,21 @@ func (f *frontierSearch) addTo(ctx context.Context, a *Answer) (points []*loadPo
 	}
 
 	points = slices.Concat(pointsByGPU...)
-	a.Frontier = []study.FrontierPoint{}
+	answer.Frontier = []study.FrontierPoint{}
 	var findings metrics.Findings
 	for _, cellPoints := range space.GroupBy(points, func(point *loadPoint) space.Cell { return point.Cell }) {
 		for _, point := range paretoFront(cellPoints) {
-			a.Frontier = append(a.Frontier, f.frontierPoint(point))
+			answer.Frontier = append(answer.Frontier, f.frontierPoint(point))
 			findings.Join(f.findingsOf(point)...)
 		}
 	}
 
 	for _, finding := range findings {
-		if !a.Findings.Has(finding.Code) {
-			a.Findings.Join(finding.AtMost(metrics.Caution)) // it is about one run of many
+		if !answer.Findings.Has(finding.Code) {
+			answer.Findings.Join(finding.AtMost(metrics.Caution)) // it is about one run of many
 		}
 	}
-	a.Findings.Join(f.noEffectFindings...)
+	answer.Findings.Join(f.noEffectFindings...)
 	return points, nil
 }
 
@@ -206,7 +206,7 @@ func (f *frontierSearch) findingsOf(point *loadPoint) metrics.Findings {
 
 func (f *frontierSearch) frontierPoint(point *loadPoint) study.FrontierPoint {
 	fleet := search.FleetOf(f.scope, point.Outcome)
-	p := study.FrontierPoint{
+	result := study.FrontierPoint{
 		GPU:         point.GPU,
 		Pools:       study.OnePool,
 		Model:       fleet.Deployments[0].Model,
@@ -226,12 +226,12 @@ func (f *frontierSearch) frontierPoint(point *loadPoint) study.FrontierPoint {
 	}
 
 	if point.Kind == space.PairedPools {
-		p.Pools = study.SplitPools
+		result.Pools = study.SplitPools
 	}
 	if point.USDPerHour != nil {
-		p.USDPerMillion = study.FiniteOrNil(study.PerMillion(*point.USDPerHour, point.tokensPerS))
+		result.USDPerMillion = study.FiniteOrNil(study.PerMillion(*point.USDPerHour, point.tokensPerS))
 	}
-	return p
+	return result
 }
 
 // label names a run by its layouts, its levers, and its values on the user's other axes.

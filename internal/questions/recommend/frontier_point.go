@@ -22,18 +22,18 @@ type loadPoint struct {
 	callsPerS, tokensPerS float64
 }
 
-func (r *loadPoint) userSpeed() float64 { return study.PerUser(r.Figure(summarykey.MeanTPOTMs)) }
+func (p *loadPoint) userSpeed() float64 { return study.PerUser(p.Figure(summarykey.MeanTPOTMs)) }
 
 // hasSpeed reports whether a run was steady, and had answers of several tokens that took time.
-func (r *loadPoint) hasSpeed() bool {
-	return r.tokensPerS > 0 && study.FiniteOrNil(r.userSpeed()) != nil
+func (p *loadPoint) hasSpeed() bool {
+	return p.tokensPerS > 0 && study.FiniteOrNil(p.userSpeed()) != nil
 }
 
 // tokenCost returns the cost of an hour divided by the tokens of a second, which is proportional to the cost of a
 // token.
-func (r *loadPoint) tokenCost() float64 { return r.Cost() / r.tokensPerS }
+func (p *loadPoint) tokenCost() float64 { return p.Cost() / p.tokensPerS }
 
-func (r *loadPoint) meanCallS() float64 { return r.Figure(summarykey.MeanE2EMs) / 1000 }
+func (p *loadPoint) meanCallS() float64 { return p.Figure(summarykey.MeanE2EMs) / 1000 }
 
 const (
 	// A run of independent calls warms up for some calls of each slot, and for more while its caches fill.

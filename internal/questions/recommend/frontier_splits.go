@@ -115,14 +115,14 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 // cheapestMatch returns the pair with the lowest cost for a call whose decode instances each run as in point.
 // maxCallsPerS has the most calls a second that one instance of each prefill part serves.
 func (f *frontierSearch) cheapestMatch(
-	point *loadPoint, pairs []*space.Shape, maxCallsPerS map[*space.Part]float64,
+	decodeRun *loadPoint, pairs []*space.Shape, maxCallsPerS map[*space.Part]float64,
 ) (best poolMatch, found bool) {
 	for decoders := 1; decoders <= maxDecoders; decoders++ {
-		callsPerS := float64(decoders) * point.callsPerS
+		callsPerS := float64(decoders) * decodeRun.callsPerS
 		for _, shape := range pairs {
 			prefillers := math.Ceil(callsPerS / (prefillUtilization * maxCallsPerS[shape.Part(space.Prefill)]))
 			c := shape.WithCounts(int(min(prefillers, float64(f.scope.MaxGPUs))), decoders)
-			m := poolMatch{c, point, c.Cost() / callsPerS}
+			m := poolMatch{c, decodeRun, c.Cost() / callsPerS}
 
 			costToBeat := best.costPerCall
 			if found && decoders > best.Counts[space.Decode] {

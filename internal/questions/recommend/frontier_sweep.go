@@ -74,31 +74,31 @@ func (f *frontierSearch) sweepUntil(
 // bisectCliff looks for the highest throughput between two runs, if that with more slots has less. This happens
 // when the users' contexts no longer fit the cache. It bisects the step up to three times, and returns the new
 // runs in the order of their slots. The bracket's first run may be nil.
-func (f *frontierSearch) bisectCliff(ctx context.Context, b speedBracket) (runs []*loadPoint, err error) {
+func (f *frontierSearch) bisectCliff(ctx context.Context, bracket speedBracket) (runs []*loadPoint, err error) {
 	const bisections, plateauRatio = 3, 0.97
 	for range bisections {
-		if b.fast == nil ||
-			b.slow.Status != study.OK ||
-			b.slow.tokensPerS >= b.fast.tokensPerS ||
-			b.slow.numSlots-b.fast.numSlots < 2 {
+		if bracket.fast == nil ||
+			bracket.slow.Status != study.OK ||
+			bracket.slow.tokensPerS >= bracket.fast.tokensPerS ||
+			bracket.slow.numSlots-bracket.fast.numSlots < 2 {
 			break
 		}
 
-		point, err := f.runAt(ctx, b.fast.Candidate,
-			(b.fast.numSlots+b.slow.numSlots)/2, b.fast)
+		point, err := f.runAt(ctx, bracket.fast.Candidate,
+			(bracket.fast.numSlots+bracket.slow.numSlots)/2, bracket.fast)
 		if err != nil {
 			return nil, err
 		}
 		runs = append(runs, point)
 
-		isPlateau := b.slow.tokensPerS > plateauRatio*max(b.fast.tokensPerS, point.tokensPerS)
+		isPlateau := bracket.slow.tokensPerS > plateauRatio*max(bracket.fast.tokensPerS, point.tokensPerS)
 		if isPlateau {
 			break
 		}
-		if point.tokensPerS > b.fast.tokensPerS {
-			b.fast = point
+		if point.tokensPerS > bracket.fast.tokensPerS {
+			bracket.fast = point
 		} else {
-			b.slow = point
+			bracket.slow = point
 		}
 	}
 
@@ -173,8 +173,8 @@ func (f *frontierSearch) runAtRoundSpeeds(ctx context.Context, sweeps [][]*loadP
 		ctx context.Context, speed float64,
 	) ([]*loadPoint, error) {
 		cheapest := front[slices.IndexFunc(front, func(point *loadPoint) bool { return point.userSpeed() >= speed })]
-		if b, found := cheapestBracket(sweeps, speed, cheapest.tokenCost()); found {
-			return f.narrowBracket(ctx, b, speed)
+		if bracket, found := cheapestBracket(sweeps, speed, cheapest.tokenCost()); found {
+			return f.narrowBracket(ctx, bracket, speed)
 		}
 		return nil, nil
 	})
@@ -187,16 +187,16 @@ func cheapestBracket(sweeps [][]*loadPoint, speed, cost float64) (best speedBrac
 	cost *= maxCostRatio
 	for _, points := range sweeps {
 		for i := 1; i < len(points); i++ {
-			b := speedBracket{points[i-1], points[i]}
-			if !b.fast.hasSpeed() ||
-				!b.slow.hasSpeed() ||
-				b.fast.userSpeed() < speed ||
-				b.slow.userSpeed() >= speed {
+			bracket := speedBracket{points[i-1], points[i]}
+			if !bracket.fast.hasSpeed() ||
+				!bracket.slow.hasSpeed() ||
+				bracket.fast.userSpeed() < speed ||
+				bracket.slow.userSpeed() >= speed {
 				continue
 			}
-			if _, estimatedCost := b.interpolate(speed); estimatedCost < cost {
+			if _, estimatedCost := bracket.interpolate(speed); estimatedCost < cost {
 				cost = estimatedCost
-				best = b
+				best = bracket
 				found = true
 			}
 		}
@@ -206,16 +206,16 @@ func cheapestBracket(sweeps [][]*loadPoint, speed, cost float64) (best speedBrac
 
 // narrowBracket runs concurrencies within a bracket, until one keeps a speed with little to spare.
 func (f *frontierSearch) narrowBracket(
-	ctx context.Context, b speedBracket, speed float64,
+	ctx context.Context, bracket speedBracket, speed float64,
 ) (runs []*loadPoint, err error) {
 	const maxTries, closeEnough = 3, 1.04
 	for range maxTries {
-		slots, _ := b.interpolate(speed)
-		if slots == b.fast.numSlots {
+		slots, _ := bracket.interpolate(speed)
+		if slots == bracket.fast.numSlots {
 			break
 		}
 
-		point, err := f.runAt(ctx, b.fast.Candidate, slots, b.fast)
+		point, err := f.runAt(ctx, bracket.fast.Candidate, slots, bracket.fast)
 		if err != nil {
 			return nil, err
 		}
@@ -225,9 +225,9 @@ func (f *frontierSearch) narrowBracket(
 		case !point.hasSpeed(), point.userSpeed() >= speed && point.userSpeed() < closeEnough*speed:
 			return runs, nil
 		case point.userSpeed() >= speed:
-			b.fast = point
+			bracket.fast = point
 		default:
-			b.slow = point
+			bracket.slow = point
 		}
 	}
 	return runs, nil

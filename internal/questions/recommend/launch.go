@@ -53,22 +53,22 @@ func (a *Answer) Config(dir string) []byte {
 
 // withoutOverridden returns a point's configuration without the common settings that every pool has replaced,
 // such as the layout of the user's server.
-func withoutOverridden(p *sweep.Point) *config.Base {
+func withoutOverridden(point *sweep.Point) *config.Base {
 	var paths []string
-	for _, l := range p.Base.Leaves() {
+	for _, l := range point.Base.Leaves() {
 		paths = append(paths, l.Path)
 	}
 
 	var overridden []string
 	for _, path := range paths {
-		inherited := slices.ContainsFunc(p.Sections, func(section string) bool {
+		inherited := slices.ContainsFunc(point.Sections, func(section string) bool {
 			return !slices.Contains(paths, section+"."+path)
 		})
 		if !inherited {
 			overridden = append(overridden, path)
 		}
 	}
-	return p.Base.Without(overridden...)
+	return point.Base.Without(overridden...)
 }
 
 // Launch returns launch.sh, which starts the best fleet. It is nil without one.
@@ -77,12 +77,12 @@ func (a *Answer) Launch() []byte { return a.launchScript }
 // holdsAtUsualUtilization reports whether the best fleet needs none of the GPU memory utilizations that Reprise has
 // assumed for it.
 func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *search.Outcome) (bool, error) {
-	p := best.Point
+	point := best.Point
 	var change []keys.Assignment
-	for i, section := range p.Sections {
+	for i, section := range point.Sections {
 		values := launch.KeysAtUsualUtilization(
-			&p.Plan.Pools[i],
-			space.PoolSettings(p.Base, section),
+			&point.Plan.Pools[i],
+			space.PoolSettings(point.Base, section),
 			sel.Space().Scope().Traffic.LongestCall(),
 		)
 		for _, key := range slices.Sorted(maps.Keys(values)) {
@@ -97,26 +97,26 @@ func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *s
 }
 
 // writeScript writes the script of the best fleet, and names what that cannot start.
-func writeScript(scope *space.Scope, best *search.Outcome, a *Answer) (findings metrics.Findings) {
+func writeScript(scope *space.Scope, best *search.Outcome, answer *Answer) (findings metrics.Findings) {
 	fleet := fleetToLaunch(scope, best.Point, best.System(), best.InFlight())
-	fleet.HoldsAtUsualShare = a.holdsAtUsualUtilization
+	fleet.HoldsAtUsualShare = answer.holdsAtUsualUtilization
 	script := launch.Write(fleet)
 
 	// A limit that the script has lowered replaces the search's repair of the same key.
 	for _, l := range script.Lowered {
 		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
-		a.Best.Repairs = append(slices.DeleteFunc(slices.Clone(a.Best.Repairs), replaced),
+		answer.Best.Repairs = append(slices.DeleteFunc(slices.Clone(answer.Best.Repairs), replaced),
 			study.Repair(l))
 	}
 
-	a.launchScript = script.Text
-	a.Router = script.Router
-	a.Command = script.Single
-	a.ServerCommand = script.Server
-	a.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool {
+	answer.launchScript = script.Text
+	answer.Router = script.Router
+	answer.Command = script.Single
+	answer.ServerCommand = script.Server
+	answer.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool {
 		return p.Engine.Speculative != nil
 	})
-	a.NoCommand = !script.Starts
+	answer.NoCommand = !script.Starts
 
 	for _, sentence := range script.Missing {
 		findings.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
@@ -124,45 +124,45 @@ func writeScript(scope *space.Scope, best *search.Outcome, a *Answer) (findings 
 	return findings
 }
 
-func fleetToLaunch(scope *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Fleet {
-	b := scope.Base
-	f := launch.Fleet{
+func fleetToLaunch(scope *space.Scope, point *sweep.Point, title string, inFlight float64) launch.Fleet {
+	base := scope.Base
+	fleet := launch.Fleet{
 		Title:       title,
-		Plan:        p.Plan,
+		Plan:        point.Plan,
 		InFlight:    inFlight,
 		LongestCall: scope.Traffic.LongestCall(),
 		CallsTools:  scope.Traffic.CallsTools,
 	}
-	for i, section := range p.Sections {
-		settings := space.PoolSettings(p.Base, section)
+	for i, section := range point.Sections {
+		settings := space.PoolSettings(point.Base, section)
 
 		// A value at the engine's default needs no flag, unless the user or the pool's own section has set it.
-		for _, key := range scope.AtEngineDefault(p, i) {
-			isCommon := space.PoolSettings(p.Base.Without(key), section)[key] == nil
-			if isCommon && space.PoolSettings(b, section)[key] == nil {
+		for _, key := range scope.AtEngineDefault(point, i) {
+			isCommon := space.PoolSettings(point.Base.Without(key), section)[key] == nil
+			if isCommon && space.PoolSettings(base, section)[key] == nil {
 				delete(settings, key)
 			}
 		}
 
-		addCorrectionSettings(settings, &p.Plan.Pools[i])
-		f.Pools = append(f.Pools, launch.Pool{
+		addCorrectionSettings(settings, &point.Plan.Pools[i])
+		fleet.Pools = append(fleet.Pools, launch.Pool{
 			Settings:   settings,
-			Own:        userServer(b, &p.Plan.Pools[i]),
-			Checkpoint: checkpointStep(b, p, i),
+			Own:        userServer(base, &point.Plan.Pools[i]),
+			Checkpoint: checkpointStep(base, point, i),
 		})
 	}
 
-	if userFleet := b.Fleet(); userFleet != nil {
-		f.Router = userFleet.Router
+	if userFleet := base.Fleet(); userFleet != nil {
+		fleet.Router = userFleet.Router
 	}
-	return f
+	return fleet
 }
 
 // addCorrectionSettings adds to a pool's settings those that may come from a correction without a description.
-func addCorrectionSettings(settings map[string]json.RawMessage, p *run.Pool) {
+func addCorrectionSettings(settings map[string]json.RawMessage, pool *run.Pool) {
 	limits := map[string]*int{
-		"latency.max_cudagraph_capture_size": p.Latency.GraphTokens,
-		"latency.max_prefill_cudagraph_size": p.Latency.PromptGraphTokens,
+		"latency.max_cudagraph_capture_size": pool.Latency.GraphTokens,
+		"latency.max_prefill_cudagraph_size": pool.Latency.PromptGraphTokens,
 	}
 	for key, limit := range limits {
 		if limit != nil {
@@ -170,22 +170,22 @@ func addCorrectionSettings(settings map[string]json.RawMessage, p *run.Pool) {
 		}
 	}
 
-	if !p.Corrected() {
+	if !pool.Corrected() {
 		return
 	}
-	settings["engine.rules"] = json.RawMessage(strconv.Quote(p.Engine.Rules)) // they decide how flags are spelled
-	if p.Latency.AllToAll != "" {
-		settings[launch.ExchangeKey] = json.RawMessage(strconv.Quote(p.Latency.AllToAll))
+	settings["engine.rules"] = json.RawMessage(strconv.Quote(pool.Engine.Rules)) // they decide how flags are spelled
+	if pool.Latency.AllToAll != "" {
+		settings[launch.ExchangeKey] = json.RawMessage(strconv.Quote(pool.Latency.AllToAll))
 	}
-	if p.Latency.TwoBatches {
+	if pool.Latency.TwoBatches {
 		settings["latency.two_batch_overlap"] = json.RawMessage("true")
 	}
 }
 
 // checkpointStep returns the step that gives the i-th pool of a point the format of its weights, or "" if
 // today's checkpoint does.
-func checkpointStep(b *config.Base, p *sweep.Point, i int) string {
-	pool := &p.Plan.Pools[i]
+func checkpointStep(b *config.Base, point *sweep.Point, i int) string {
+	pool := &point.Plan.Pools[i]
 	model, weights := pool.Checkpoint(), pool.Latency.Weights
 	if model == nil || weights == "" {
 		return ""
@@ -193,7 +193,7 @@ func checkpointStep(b *config.Base, p *sweep.Point, i int) string {
 
 	storedFormat, todaysFormat := model.Weights[arch.Experts], ""
 	if today, err := b.AsDeployed(); err == nil {
-		todaysFormat = space.Unquoted(space.PoolSettings(today, p.Sections[i])[tunable.Weights])
+		todaysFormat = space.Unquoted(space.PoolSettings(today, point.Sections[i])[tunable.Weights])
 	}
 
 	// If today's servers use a format that needs its own checkpoint, the user has that checkpoint.

@@ -81,12 +81,12 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 	}
 
 	s.selection = final.selection
-	a, err := s.buildAnswer(ctx, final.selection, final.guessedGPUs, maxLoad)
+	answer, err := s.buildAnswer(ctx, final.selection, final.guessedGPUs, maxLoad)
 	if err != nil {
 		return nil, err
 	}
-	a.Findings.Join(findings...)
-	return a, nil
+	answer.Findings.Join(findings...)
+	return answer, nil
 }
 
 // firstLoad returns a user or a slot for each GPU, and otherwise 1.
@@ -133,11 +133,11 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error)
 // tryLoad tests whether a load fits. lower is the attempt of a load that does, or nil. Any fleet that holds is
 // enough, so the shape that served lower is sized first, and the others only if it fails.
 func (s *Study) tryLoad(
-	ctx context.Context, sp *space.Space, load float64, lower *loadAttempt,
+	ctx context.Context, sp *space.Space, load float64, lowerFit *loadAttempt,
 ) (attempt *loadAttempt, err error) {
 	attempt = &loadAttempt{load: load, selection: search.NewSelection(sp, s.Effort)}
-	if lower != nil {
-		attempt.confirmedFleet, err = attempt.selection.ConfirmLike(ctx, lower.confirmedFleet)
+	if lowerFit != nil {
+		attempt.confirmedFleet, err = attempt.selection.ConfirmLike(ctx, lowerFit.confirmedFleet)
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +145,7 @@ func (s *Study) tryLoad(
 			attempt.guessedGPUs = attempt.confirmedFleet.NumGPUs()
 			return attempt, nil
 		}
-		attempt.guessedGPUs = min(s.MaxGPUs, int(float64(lower.confirmedFleet.NumGPUs())*load/lower.load))
+		attempt.guessedGPUs = min(s.MaxGPUs, int(float64(lowerFit.confirmedFleet.NumGPUs())*load/lowerFit.load))
 	}
 
 	attempt.confirmedFleet, err = attempt.selection.FindAny(ctx, attempt.guessedGPUs)

@@ -90,30 +90,30 @@ func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) 
 }
 
 // Run searches. The answer has no best fleet if none meets the target.
-func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
+func (s *Study) Run(ctx context.Context) (answer *Answer, err error) {
 	defer func() {
 		if err == nil {
-			a.NotRead = s.trialBuilder.Trace(s.Base).Report().NotRead
+			answer.NotRead = s.trialBuilder.Trace(s.Base).Report().NotRead
 		}
 	}()
 
 	// A finding on the trace that would void any answer makes the search needless.
 	if voids := rundir.TraceFindings(s.trialBuilder.Trace(s.Base), true).Of(metrics.Void); voids != nil &&
 		s.space != nil {
-		a = newAnswer(s.space, s.ModelError)
-		a.Findings = voids
-		a.Results.Target = &a.Target
-		return a, nil
+		answer = newAnswer(s.space, s.ModelError)
+		answer.Findings = voids
+		answer.Results.Target = &answer.Target
+		return answer, nil
 	}
 
 	if s.space == nil {
 		return s.frontier.answerWithoutSLO(sweep.WithPurpose(ctx, study.OfFrontier), s.ModelError)
 	}
-	a, err = s.sizeFleet(ctx)
+	answer, err = s.sizeFleet(ctx)
 	if err == nil && s.frontier != nil {
-		_, err = s.frontier.addTo(sweep.WithPurpose(ctx, study.OfFrontier), a)
+		_, err = s.frontier.addTo(sweep.WithPurpose(ctx, study.OfFrontier), answer)
 	}
-	return a, err
+	return answer, err
 }
 
 // sizeFleet answers a question that has a target.

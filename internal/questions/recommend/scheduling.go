@@ -10,9 +10,9 @@ import (
 )
 
 // withScheduling states in a file the scheduling that follows from a server's version, which no key holds.
-func withScheduling(file *config.Base, p *sweep.Point) *config.Base {
-	for i, section := range p.Sections {
-		pool := &p.Plan.Pools[i]
+func withScheduling(file *config.Base, point *sweep.Point) *config.Base {
+	for i, section := range point.Sections {
+		pool := &point.Plan.Pools[i]
 		versionDecides := support.SchedulesSynchronously(pool.Facts.Version, pool.Latency.Engine) !=
 			support.SchedulesSynchronously("", pool.Latency.Engine)
 		if versionDecides && pool.Engine.Backend == "vllm" {

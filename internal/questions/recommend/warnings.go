@@ -32,13 +32,13 @@ func gpusOf(f *study.Fleet) float64 {
 }
 
 // calibrationFinding warns if the corrections from measured runs decide the answer.
-func calibrationFinding(a *Answer) (findings metrics.Findings) {
-	sensitivity := &a.Sensitivity
-	if n := gpusOf(sensitivity.Uncalibrated); n < min(gpusOf(sensitivity.Faster), a.Best.GPUs) ||
+func calibrationFinding(answer *Answer) (findings metrics.Findings) {
+	sensitivity := &answer.Sensitivity
+	if n := gpusOf(sensitivity.Uncalibrated); n < min(gpusOf(sensitivity.Faster), answer.Best.GPUs) ||
 		n > gpusOf(sensitivity.Slower) {
 		needs := "no size that was tried meets the SLO"
 		if sensitivity.Uncalibrated != nil {
-			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, a.Best.GPUs)
+			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, answer.Best.GPUs)
 		}
 		findings.Add("calibration",
 			"The built-in calibration to published benchmarks decides this answer, because without it %s: fit the latency model to one of your own servers.",
@@ -149,23 +149,23 @@ func checkLaterTraffic(
 		return nil, nil
 	}
 
-	p, err := trialBuilder.Point(best.Base.Without("limits"))
+	point, err := trialBuilder.Point(best.Base.Without("limits"))
 	if err != nil {
 		return nil, err
 	}
 
 	// The run is cut to about an hour, either by time or by the number of tasks that fill an hour.
 	if plan.Arrival.Mode == workload.ModeTrace || plan.Arrival.Capped() {
-		p.Variation.SpanMs = hourMs
+		point.Variation.SpanMs = hourMs
 	} else {
-		p.Variation.Tasks = int(min(
+		point.Variation.Tasks = int(min(
 			math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure(summarykey.DurationMs)),
 			math.MaxInt32,
 		))
 	}
 
 	o := &search.Outcome{}
-	o.Trial, err = trialBuilder.Run(ctx, p, false)
+	o.Trial, err = trialBuilder.Run(ctx, point, false)
 	if err != nil {
 		return nil, err
 	}

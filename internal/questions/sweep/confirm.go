@@ -47,8 +47,8 @@ func lowerUntilHolds(
 // LoadUnder tests a highest load against a sensitivity case, under which try runs a load. One trial shows that the
 // answer holds within the [Tolerance]. Otherwise the new load is found to a tenth. If the answer is 0, any load that
 // holds moves it. LoadUnder returns nil if the case cannot run.
-func (l *TrialBuilder) LoadUnder(
-	c *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error),
+func (tb *TrialBuilder) LoadUnder(
+	sensitivity *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error),
 ) (*study.Dependence, error) {
 	const maxFactor = 32 // factor on the answer
 	bracket := NewBracket(axis)
@@ -61,11 +61,11 @@ func (l *TrialBuilder) LoadUnder(
 		bracket.Most = answer * maxFactor
 		first = bracket.Times(answer, Tolerance)
 	}
-	if c.Harder {
+	if sensitivity.Harder {
 		first = max(bracket.Least, cmp.Or(bracket.Times(answer, 1/Tolerance), answer))
 	}
 
-	dependence := c.Dependence()
+	dependence := sensitivity.Dependence()
 	err := bracket.Narrow(first, func(load float64) (Verdict, error) {
 		t, err := try(load)
 		if err != nil || (t.Status == study.Refused && dependence.Trials == 0) {
@@ -73,10 +73,10 @@ func (l *TrialBuilder) LoadUnder(
 		}
 
 		dependence.Trials++
-		holds := t.Meets(&l.Target) && (c.Harder || t.Reached())
+		holds := t.Meets(&tb.Target) && (sensitivity.Harder || t.Reached())
 
 		// The answer stands if a harder case holds just below it, or an easier case misses just above it.
-		if dependence.Trials == 1 && answer > 0 && holds == c.Harder {
+		if dependence.Trials == 1 && answer > 0 && holds == sensitivity.Harder {
 			return Unknown, nil
 		}
 		return VerdictOf(holds), nil
@@ -85,7 +85,7 @@ func (l *TrialBuilder) LoadUnder(
 		return nil, err
 	}
 
-	dependence.Moves = bracket.Meets > 0 || (c.Harder && bracket.HasFailed())
+	dependence.Moves = bracket.Meets > 0 || (sensitivity.Harder && bracket.HasFailed())
 	if !dependence.Moves {
 		bracket.Meets = answer
 	}
@@ -96,37 +96,37 @@ func (l *TrialBuilder) LoadUnder(
 }
 
 // PointUnder resolves a configuration under a sensitivity case, which may be nil, and on a repetition of its traffic.
-func (l *TrialBuilder) PointUnder(c *SensitivityCase, r Repetition, b *config.Base) (*Point, error) {
-	if c == nil {
-		return r.Point(l, b)
+func (tb *TrialBuilder) PointUnder(sensitivity *SensitivityCase, r Repetition, cfg *config.Base) (*Point, error) {
+	if sensitivity == nil {
+		return r.Point(tb, cfg)
 	}
 
-	original := l.tracesBySettings[traceKey(b)]
-	set := c.Set
-	if c.poolChanges != nil {
-		fleet, err := l.Point(b)
+	original := tb.tracesBySettings[traceKey(cfg)]
+	set := sensitivity.Set
+	if sensitivity.poolChanges != nil {
+		fleet, err := tb.Point(cfg)
 		if err != nil {
 			return nil, err
 		}
-		set = c.poolChanges(fleet)
+		set = sensitivity.poolChanges(fleet)
 	}
 
-	b, err := b.With(set...)
+	cfg, err := cfg.With(set...)
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.Point(l, b)
+	p, err := r.Point(tb, cfg)
 	if err != nil {
 		return nil, err
 	}
 
-	p.Opposite = c.Name
-	p.Variation.Continued = c.continuesConversations
+	p.Opposite = sensitivity.Name
+	p.Variation.Continued = sensitivity.continuesConversations
 	p.traceDigest = original.digest
 	p.trace = original.trace
-	if c.rereadTrace != nil {
-		p.trace, err = transform.Variant(original.trace, c.Name, func(trace.Trace) (trace.Trace, error) {
-			return c.rereadTrace()
+	if sensitivity.rereadTrace != nil {
+		p.trace, err = transform.Variant(original.trace, sensitivity.Name, func(trace.Trace) (trace.Trace, error) {
+			return sensitivity.rereadTrace()
 		})
 	}
 	return p, err

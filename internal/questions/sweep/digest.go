@@ -21,17 +21,17 @@ import (
 // Digest returns the name of a trial. It covers all that decides its metrics and findings: the program,
 // the resolved configuration, the files as package input gives them to the run, and the rules for scoring
 // and aborting. It hashes whole values, so a new key, or a new field of a point or a target, counts by itself.
-func (l *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
-	identity, err := p.resolved.Identity(l.fileDigest)
+func (tb *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
+	identity, err := p.resolved.Identity(tb.fileDigest)
 	if err != nil {
 		return "", err
 	}
-	policy, err := l.cachedDigest("policy", p.resolved.PolicyDigest)
+	policy, err := tb.cachedDigest("policy", p.resolved.PolicyDigest)
 	if err != nil {
 		return "", err
 	}
 
-	target := l.Target
+	target := tb.Target
 	target.SLA = nil        // the plan's SLA is the one that counts
 	target.TraceDigest = "" // likewise
 
@@ -39,9 +39,9 @@ func (l *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
 		target.Attain = 0
 	}
 
-	parts := []any{l.Build, json.RawMessage(identity), p, p.Plan.Findings, p.traceDigest, policy, target}
+	parts := []any{tb.Build, json.RawMessage(identity), p, p.Plan.Findings, p.traceDigest, policy, target}
 	for i := range p.Plan.Pools {
-		latencyDigest, err := l.latencyDigest(p.Base.Loader(), &p.Plan.Pools[i].Latency)
+		latencyDigest, err := tb.latencyDigest(p.Base.Loader(), &p.Plan.Pools[i].Latency)
 		if err != nil {
 			return "", err
 		}
@@ -58,15 +58,15 @@ func Digest(parts ...any) (string, error) {
 }
 
 // cachedDigest returns what digest returned when it was first called for a key.
-func (l *TrialBuilder) cachedDigest(key any, digest func() (string, error)) (string, error) {
-	cached, _ := l.digests.LoadOrStore(key, sync.OnceValues(digest))
+func (tb *TrialBuilder) cachedDigest(key any, digest func() (string, error)) (string, error) {
+	cached, _ := tb.digests.LoadOrStore(key, sync.OnceValues(digest))
 	return cached.(func() (string, error))()
 }
 
 // fileDigest returns the name and the digest of a file or a folder. Results show the name, but not the path.
-func (l *TrialBuilder) fileDigest(path string) (string, error) {
+func (tb *TrialBuilder) fileDigest(path string) (string, error) {
 	type file string
-	return l.cachedDigest(file(path), func() (string, error) {
+	return tb.cachedDigest(file(path), func() (string, error) {
 		digest, err := input.Digest(path)
 		return filepath.Base(path) + " " + digest, err
 	})
@@ -74,8 +74,8 @@ func (l *TrialBuilder) fileDigest(path string) (string, error) {
 
 // latencyDigest returns the digest of what latency settings stand for beyond the files that they name: entries
 // of the user's catalogue, files beside a config.json, and the files that a fitted model names.
-func (l *TrialBuilder) latencyDigest(loader *predict.Loader, s *latency.Settings) (string, error) {
-	return l.cachedDigest([4]string{s.GPU, s.ModelName, s.Model, s.Path}, func() (string, error) {
+func (tb *TrialBuilder) latencyDigest(loader *predict.Loader, s *latency.Settings) (string, error) {
+	return tb.cachedDigest([4]string{s.GPU, s.ModelName, s.Model, s.Path}, func() (string, error) {
 		parts := hardwareOf(loader, s)
 		if s.Model != "fitted" {
 			return Digest(parts...)
@@ -88,7 +88,7 @@ func (l *TrialBuilder) latencyDigest(loader *predict.Loader, s *latency.Settings
 				paths = append(paths, e.Profile, e.PlacementProfile, e.Placement)
 			}
 			for _, path := range paths {
-				content, _ := l.fileDigest(path) // most are not set
+				content, _ := tb.fileDigest(path) // most are not set
 				parts = append(parts, content)
 			}
 			parts = append(parts, hardwareOf(loader, card.Settings)...)

@@ -35,15 +35,15 @@ func pointsOf(results *study.Results, slower bool) (list []study.Point) {
 	return list
 }
 
-func (l *TrialBuilder) emit(e study.Event) {
-	if l.Tell != nil {
-		l.Tell(e)
+func (tb *TrialBuilder) emit(e study.Event) {
+	if tb.Tell != nil {
+		tb.Tell(e)
 	}
 }
 
-func (l *TrialBuilder) emitRow(axes []string, row *study.Row, slower bool) {
-	if l.Tell != nil {
-		l.Tell(rowEvent(axes, row, &l.Target, slower))
+func (tb *TrialBuilder) emitRow(axes []string, row *study.Row, slower bool) {
+	if tb.Tell != nil {
+		tb.Tell(rowEvent(axes, row, &tb.Target, slower))
 	}
 }
 
@@ -76,8 +76,8 @@ func WithPurpose(ctx context.Context, purpose study.Purpose) context.Context {
 }
 
 // emitCandidate emits the event of a trial that is not a row of a grid.
-func (l *TrialBuilder) emitCandidate(ctx context.Context, p *Point, t *study.Trial) {
-	if l.Tell == nil {
+func (tb *TrialBuilder) emitCandidate(ctx context.Context, p *Point, t *study.Trial) {
+	if tb.Tell == nil {
 		return
 	}
 
@@ -92,15 +92,15 @@ func (l *TrialBuilder) emitCandidate(ctx context.Context, p *Point, t *study.Tri
 		row.Purpose = cmp.Or(row.Purpose, study.Searching)
 	}
 
-	if t.Verdict(&l.Target) == slo.NoStart {
+	if t.Verdict(&tb.Target) == slo.NoStart {
 		row.Trial = new(*t)
 		row.Reason = study.WouldNotStart
 	}
 
-	point := row.Point(&l.Target)
+	point := row.Point(&tb.Target)
 	point.System = run.DescribeSystem(p.Plan)
 	point.Load = loadOfArrivals(&p.Plan.Arrival)
-	l.Tell(study.Event{Event: study.EventTrial, Point: &point})
+	tb.Tell(study.Event{Event: study.EventTrial, Point: &point})
 }
 
 // loadOfArrivals returns the users, the rate or the slots of some arrivals with their scale, or else that scale.

@@ -29,13 +29,13 @@ const (
 
 // Thinning returns the factor by which an excerpt is shorter than the traffic of a configuration, or 0 if it has
 // none. Only a log that is played whole by its own times has one, and a batch job.
-func (l *TrialBuilder) Thinning(t trace.Trace, c *config.Config) int {
+func (tb *TrialBuilder) Thinning(t trace.Trace, cfg *config.Config) int {
 	report := t.Report()
-	arrival := c.Arrival
+	arrival := cfg.Arrival
 	arrival.ImplyMode()
 
 	calls := float64(report.Calls) * min(1, *cmp.Or(arrival.Scale, new(1.0)))
-	limits := c.Limits
+	limits := cfg.Limits
 	if t.Header().Format == frommeans.Format { // the limit is the size of its job
 		calls = float64(*cmp.Or(limits.Requests, new(0)))
 		limits.Requests = nil
@@ -46,32 +46,32 @@ func (l *TrialBuilder) Thinning(t trace.Trace, c *config.Config) int {
 		limits.Requests = nil // it is never reached
 	}
 
-	playsWholeTrace := limits == workload.Limits{} && c.Metrics == metrics.Window{} && arrival.Profile == nil
+	playsWholeTrace := limits == workload.Limits{} && cfg.Metrics == metrics.Window{} && arrival.Profile == nil
 	isOpenLoop := arrival.Mode == workload.ModeTrace && arrival.Users == nil && !arrival.Capped()
 	spanMs := (report.LastMs - report.FirstMs) / arrival.Speedup
 
 	// Thin the traffic as far as both the minimum duration and the minimum calls of an excerpt allow.
-	every := 0.0
+	thinning := 0.0
 	switch {
-	case !l.Excerpts, !playsWholeTrace || !isOpenLoop || c.SLA == nil:
+	case !tb.Excerpts, !playsWholeTrace || !isOpenLoop || cfg.SLA == nil:
 	case frommeans.IsJob(&arrival):
-		if ms := cmp.Or(c.SLA.MakespanMs, c.SLA.E2EMs); ms != nil && c.SLA.OwnTargets() == nil {
-			every = *ms / jobExcerptMs
+		if ms := cmp.Or(cfg.SLA.MakespanMs, cfg.SLA.E2EMs); ms != nil && cfg.SLA.OwnTargets() == nil {
+			thinning = *ms / jobExcerptMs
 		}
 	case arrival.DrawnArrivals() == nil && report.Untimed == 0 && spanMs < maxLogMs:
-		every = spanMs / excerptMs
+		thinning = spanMs / excerptMs
 	}
-	every = min(every, calls/minExcerptCalls)
-	if every < minThinning {
+	thinning = min(thinning, calls/minExcerptCalls)
+	if thinning < minThinning {
 		return 0
 	}
-	return int(every)
+	return int(thinning)
 }
 
 // ForExcerpt returns the configuration for [TrialBuilder.RunExcerpt]. A part of a batch job gets that part of the time.
-func ForExcerpt(b *config.Base, every int) *config.Base {
+func ForExcerpt(b *config.Base, thinning int) *config.Base {
 	c := b.Written()
-	if every == 0 || !frommeans.IsJob(&c.Arrival) {
+	if thinning == 0 || !frommeans.IsJob(&c.Arrival) {
 		return b
 	}
 
@@ -79,11 +79,11 @@ func ForExcerpt(b *config.Base, every int) *config.Base {
 	bounds := []*float64{c.SLA.TTFTMs, c.SLA.E2EMs, c.SLA.MakespanMs}
 	for i, key := range []string{"sla.ttft_ms", "sla.e2e_ms", "sla.makespan_ms"} {
 		if bounds[i] != nil {
-			shorter = append(shorter, newAssignment(key, int64(math.Ceil(*bounds[i]/float64(every)))))
+			shorter = append(shorter, newAssignment(key, int64(math.Ceil(*bounds[i]/float64(thinning)))))
 		}
 	}
 	if calls := c.Limits.Requests; calls != nil {
-		shorter = append(shorter, newAssignment("limits.requests", *calls/every))
+		shorter = append(shorter, newAssignment("limits.requests", *calls/thinning))
 	}
 
 	b, _ = b.With(shorter...) // valid assignments
@@ -108,11 +108,11 @@ func (m missesByPart) attainment() float64 {
 
 // RunExcerpt estimates the trial of a point from the parts of a [transform.Excerpt]. It returns the trial of the
 // sample, with the attainments of all parts together. If every is 0, it is [TrialBuilder.Run].
-func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abort bool) (*study.Trial, error) {
-	if every == 0 || p.Plan.Assumed != nil {
-		return l.Run(ctx, p, abort)
+func (tb *TrialBuilder) RunExcerpt(ctx context.Context, point *Point, thinning int, abort bool) (*study.Trial, error) {
+	if thinning == 0 || point.Plan.Assumed != nil {
+		return tb.Run(ctx, point, abort)
 	}
-	excerpt, err := l.excerptOf(p, every)
+	excerpt, err := tb.excerptOf(point, thinning)
 	if err != nil {
 		return nil, err
 	}
@@ -124,16 +124,16 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 		peakPart:   excerpt.Peak,
 		burstsPart: excerpt.Bursts,
 	} {
-		hasFailed := !l.Target.Reaches(1 - lowest[samplePart])
+		hasFailed := !tb.Target.Reaches(1 - lowest[samplePart])
 		isEmpty := i != samplePart && part.Share == 0
 		if isEmpty || (i == peakPart && hasFailed) { // the peak can only lower the estimate of the sample
 			continue
 		}
 
-		partPoint := *p
+		partPoint := *point
 		partPoint.trace = part.Trace
-		partPoint.traceDigest += fmt.Sprintf(" part %d of one in %d", i, every)
-		t, err := l.Run(ctx, &partPoint, abort && i == samplePart)
+		partPoint.traceDigest += fmt.Sprintf(" part %d of one in %d", i, thinning)
+		t, err := tb.Run(ctx, &partPoint, abort && i == samplePart)
 		if err != nil || t.Lowest == nil {
 			return t, err
 		}
@@ -149,11 +149,11 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 	combined.Lowest = new(lowest.attainment())
 
 	// Chance decides how many copies fall into a short burst, so a log that is in memory confirms such a pass.
-	hasCopies := *cmp.Or(p.Plan.Arrival.Scale, new(1.0)) > 1
-	burstsMatter := lowest[burstsPart] > (1-l.Target.Attain)/4
-	if hasCopies && burstsMatter && combined.Meets(&l.Target) && p.trace.Report().Rows <= maxSmallRows {
-		fullTrial, err := l.Run(ctx, p, false)
-		if err != nil || !fullTrial.Meets(&l.Target) {
+	hasCopies := *cmp.Or(point.Plan.Arrival.Scale, new(1.0)) > 1
+	burstsMatter := lowest[burstsPart] > (1-tb.Target.Attain)/4
+	if hasCopies && burstsMatter && combined.Meets(&tb.Target) && point.trace.Report().Rows <= maxSmallRows {
+		fullTrial, err := tb.Run(ctx, point, false)
+		if err != nil || !fullTrial.Meets(&tb.Target) {
 			return fullTrial, err
 		}
 	}
@@ -161,14 +161,14 @@ func (l *TrialBuilder) RunExcerpt(ctx context.Context, p *Point, every int, abor
 }
 
 // excerptOf returns the excerpt of a point's trace, which is made once.
-func (l *TrialBuilder) excerptOf(p *Point, every int) (*transform.Excerpt, error) {
+func (tb *TrialBuilder) excerptOf(p *Point, thinning int) (*transform.Excerpt, error) {
 	const minuteMs = 60e3
-	cached, _ := l.excerpts.LoadOrStore([2]any{p.trace.Report(), every},
+	cached, _ := tb.excerpts.LoadOrStore([2]any{p.trace.Report(), thinning},
 		sync.OnceValues(func() (*transform.Excerpt, error) {
 			if frommeans.IsJob(&p.Plan.Arrival) {
-				return transform.JobExcerpt(p.trace, every)
+				return transform.JobExcerpt(p.trace, thinning)
 			}
-			return transform.NewExcerpt(p.trace, every, minuteMs*p.Plan.Arrival.Speedup)
+			return transform.NewExcerpt(p.trace, thinning, minuteMs*p.Plan.Arrival.Speedup)
 		}))
 	return cached.(func() (*transform.Excerpt, error))()
 }

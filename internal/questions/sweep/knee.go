@@ -141,19 +141,19 @@ func Shortfall(t *study.Trial) metrics.Findings {
 	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool {
 		return !slo.FactsOfFindings(f).Unreached && f.Code != "empty_window"
 	})
-	switch l := t.Load; {
+	switch load := t.Load; {
 	case len(findings) > 0:
-	case l.SpanS == 0:
+	case load.SpanS == 0:
 		findings.Add("load_not_reached",
 			"No %s of the trace starts later than the first, so it is one batch and not a steady load: %s.",
-			human.Task(l.SingleCalls),
+			human.Task(load.SingleCalls),
 			advice.On("arrival.users", "ask for a constant number of users with --users N"))
 	default:
 		findings.Add("load_not_reached",
 			"The %ss of the trace start within %s, so the run reached only %.0f %% of the load that such arrivals build up: use a longer trace, %s.",
-			human.Task(l.SingleCalls),
-			human.Duration(1000*l.SpanS),
-			100*l.Level,
+			human.Task(load.SingleCalls),
+			human.Duration(1000*load.SpanS),
+			100*load.Level,
 			advice.On("arrival.users", "or ask for a constant number of users with --users N"))
 	}
 	return findings

@@ -121,11 +121,11 @@ func liveRow(axis, label string, purpose study.Purpose) study.Row {
 }
 
 // Trials returns the number of trials of a shard, or 0 if a search decides it.
-func (l *TrialBuilder) Trials(g Grid, s Shard) int {
+func (tb *TrialBuilder) Trials(g Grid, s Shard) int {
 	switch {
 	case g.Searches():
 		return 0
-	case l.SlowerFactor > 0:
+	case tb.SlowerFactor > 0:
 		return 2 * s.Size(g)
 	}
 	return s.Size(g)
@@ -140,13 +140,13 @@ func firstLoad(axis string, instances int) float64 {
 }
 
 // prepareSearch is [TrialBuilder.Prepare] for a grid that searches.
-func (l *TrialBuilder) prepareSearch(base *config.Base, g Grid) error {
-	if err := l.Prepare(base, g.At(1)); err != nil {
+func (tb *TrialBuilder) prepareSearch(base *config.Base, g Grid) error {
+	if err := tb.Prepare(base, g.At(1)); err != nil {
 		return err
 	}
 	arrival := base.Written().Arrival
 	arrival.ImplyMode()
-	return CheckSearch(g, arrival.Mode, &l.Target)
+	return CheckSearch(g, arrival.Mode, &tb.Target)
 }
 
 // CheckSearch rejects a search that cannot end: without a bound on latencies, a closed loop passes at any size.
@@ -161,11 +161,11 @@ func CheckSearch(g Grid, mode string, target *study.Target) error {
 }
 
 // searchKnees finds the knee for each combination of the other axes that a shard holds.
-func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+func (tb *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	searches := make([]kneeSearch, shard.Size(g.At(1)))
-	err := l.Runner.Each(ctx, len(searches), func(ctx context.Context, i int) error {
+	err := tb.Runner.Each(ctx, len(searches), func(ctx context.Context, i int) error {
 		searches[i] = kneeSearch{
-			builder:       l,
+			builder:       tb,
 			base:          base,
 			grid:          g.At(1),
 			pointIndex:    shard.Index + i*shard.Of,
@@ -183,9 +183,9 @@ func (l *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gri
 		slower = append(slower, searches[i].slowerRows...)
 	}
 
-	sweep := summarizeSearch(g.Names(), rows, l.Target)
-	if l.SlowerFactor > 0 {
-		l.addSlower(sweep, slower)
+	sweep := summarizeSearch(g.Names(), rows, tb.Target)
+	if tb.SlowerFactor > 0 {
+		tb.addSlower(sweep, slower)
 	}
 	for i := range searches {
 		sweep.DependsOn = append(sweep.DependsOn, searches[i].dependsOn...)
@@ -234,8 +234,8 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {
 		isLoad := func(v *float64) bool { return v != nil && *v == r.AtLoad }
 		return r.Purpose != study.Given && !slices.ContainsFunc(s.Knees, func(k study.Knee) bool {
-			endsAtKnee := isLoad(k.Meets) || isLoad(k.Fails) || isLoad(k.Unreached)
-			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && endsAtKnee
+			boundsKnee := isLoad(k.Meets) || isLoad(k.Fails) || isLoad(k.Unreached)
+			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && boundsKnee
 		})
 	})
 

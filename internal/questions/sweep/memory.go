@@ -16,7 +16,7 @@ import (
 
 // checkMemory rejects a large log of which a study cannot hold what it needs: all calls, or with a
 // [TrialBuilder.Thinning] those of the excerpt. The sizes are estimates, and may exceed the limit by the factor slack.
-func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) error {
+func checkMemory(t trace.Trace, thinning int, limit memory.Limit, slack float64) error {
 	const (
 		scoredCallBytes  = 150
 		keptCallBytes    = 400
@@ -36,14 +36,14 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 	if h := t.Header(); h.Depth == trace.Blocks {
 		callBytes += blockIDBytes * float64(r.InputTokens) / calls / float64(h.BlockSize)
 	}
-	neededBytes := calls * (scoredCallBytes + callBytes/max(1, float64(every)/keptSamples))
+	neededBytes := calls * (scoredCallBytes + callBytes/max(1, float64(thinning)/keptSamples))
 	if neededBytes <= slack*liveHeapFraction*limit.Bytes {
 		return nil
 	}
 
 	// Advise a slice of the trace that fits, in whole thousands of calls.
 	maxSliceCalls := int(sliceFraction*limit.Bytes/(scoredCallBytes+callBytes)) / 1000 * 1000
-	fromFlag, err := busiestFlag(t, float64(maxSliceCalls)/calls)
+	fromFlag, err := busiestPeriodFlag(t, float64(maxSliceCalls)/calls)
 	if err != nil {
 		return err
 	}
@@ -55,9 +55,9 @@ func checkMemory(t trace.Trace, every int, limit memory.Limit, slack float64) er
 			"reprise trace slice FILE%s --calls %d --out peak.jsonl.zst", fromFlag, maxSliceCalls)
 }
 
-// busiestFlag returns --from-ms for the shortest time in which a fraction of the tasks arrive, or "" if they lack
+// busiestPeriodFlag returns --from-ms for the shortest time in which a fraction of the tasks arrive, or "" if they lack
 // times.
-func busiestFlag(t trace.Trace, fraction float64) (flag string, err error) {
+func busiestPeriodFlag(t trace.Trace, fraction float64) (flag string, err error) {
 	var releaseMs []float64
 	err = trace.Each(t, func(task *trace.Task) error {
 		releaseMs = append(releaseMs, task.ReleaseMs)
@@ -76,7 +76,7 @@ func busiestFlag(t trace.Trace, fraction float64) (flag string, err error) {
 
 // checkMemoryEarly is [checkMemory] on a sample of a log's lines, because validating millions of rows takes a minute.
 // It leaves close cases to the check of the whole log, and also any log whose sample cannot be read.
-func (l *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) error {
+func (tb *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) error {
 	const slack = 1.5
 	settings := c.Trace
 	if len(settings.Path) != 1 {
@@ -106,7 +106,7 @@ func (l *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) er
 	r.Rows *= sampledOneIn
 	r.Calls *= sampledOneIn
 	r.InputTokens *= sampledOneIn
-	return checkMemory(t, l.Thinning(t, c), limit, slack)
+	return checkMemory(t, tb.Thinning(t, c), limit, slack)
 }
 
 const sampledOneIn = 200

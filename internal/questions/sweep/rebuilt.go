@@ -23,8 +23,8 @@ func rebuiltTracePath(dir string, t trace.Trace) string {
 }
 
 // Keep stores the rebuilt traffic that a [TrialBuilder] has opened.
-func (f *Folder) Keep(l *TrialBuilder) error {
-	for _, t := range l.rebuiltTraces {
+func (f *Folder) Keep(builder *TrialBuilder) error {
+	for _, t := range builder.rebuiltTraces {
 		if err := atomicfile.Write(rebuiltTracePath(f.Dir, t), t.Write); err != nil {
 			return err
 		}

@@ -178,15 +178,15 @@ func (c *SensitivityCase) replaces(f metrics.Finding) bool {
 }
 
 // addCondition adds a part to the condition, with the assignments that it stands for.
-func (c *SensitivityCase) addCondition(condition, spelling string, set ...keys.Assignment) {
-	c.condition = human.Join(" and ", c.condition, human.Join(" ", condition, spelling))
+func (c *SensitivityCase) addCondition(condition, settingHint string, set ...keys.Assignment) {
+	c.condition = human.Join(" and ", c.condition, human.Join(" ", condition, settingHint))
 	c.plainCondition = human.Join(" and ", c.plainCondition, condition)
 	c.Set = append(c.Set, set...)
 }
 
 // easeTraffic is [SensitivityCase.addCondition] for a key of assumed traffic.
-func (c *SensitivityCase) easeTraffic(condition, spelling, key string, value int) {
-	c.addCondition(condition, spelling, newAssignment(key, value))
+func (c *SensitivityCase) easeTraffic(condition, settingHint, key string, value int) {
+	c.addCondition(condition, settingHint, newAssignment(key, value))
 	c.easedSettings[key] = fmt.Sprint(value)
 }
 
@@ -396,7 +396,7 @@ func assumesText(c *SensitivityCase, p *Point) bool {
 // hasTightCache leaves the caution in place if it says more than that one GB matters.
 func hasTightCache(c *SensitivityCase, p *Point) bool {
 	for i := range p.Plan.Pools {
-		if _, worse := p.Plan.Pools[i].TightCache(); worse {
+		if _, isRisky := p.Plan.Pools[i].TightCache(); isRisky {
 			c.findingCode = ""
 		}
 	}

@@ -9,20 +9,20 @@ import (
 )
 
 // slowerConfig returns a configuration whose passes take [TrialBuilder].SlowerFactor times as long in every pool.
-func (l *TrialBuilder) slowerConfig(b *config.Base) (*config.Base, error) {
-	p, err := l.Point(b)
+func (tb *TrialBuilder) slowerConfig(b *config.Base) (*config.Base, error) {
+	p, err := tb.Point(b)
 	if err != nil {
 		return nil, err
 	}
 	return b.With(p.InPools("latency.speedup", func(pool *run.Pool) any {
-		return cmp.Or(pool.Latency.Speedup, 1) / l.SlowerFactor
+		return cmp.Or(pool.Latency.Speedup, 1) / tb.SlowerFactor
 	})...)
 }
 
 // addSlower adds the rows with slower passes to a sweep of loads, as points and knees. They have the same series.
-func (l *TrialBuilder) addSlower(s *study.Sweep, rows []study.Row) {
+func (tb *TrialBuilder) addSlower(s *study.Sweep, rows []study.Row) {
 	slower := study.Results{Axes: s.Axes, Rows: rows, Target: &s.Target}
-	s.SlowerFactor = l.SlowerFactor
+	s.SlowerFactor = tb.SlowerFactor
 	s.Points = append(s.Points, pointsOf(&slower, true)...)
 	for i, knee := range findKnees(&slower) {
 		s.Knees[i] = withSlower(s.Knees[i], knee)

@@ -29,27 +29,27 @@ var AllPoints = Shard{0, 1}
 func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of }
 
 // Prepare checks a grid and reads its traces. It rejects a grid of which no point is possible.
-func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
+func (tb *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 	if g.Searches() {
-		return l.prepareSearch(base, g)
+		return tb.prepareSearch(base, g)
 	}
 
 	if err := g.Check(base); err != nil {
 		return err
 	}
-	if err := l.Open(base, g); err != nil {
+	if err := tb.Open(base, g); err != nil {
 		return err
 	}
 
 	// One point that can run is enough.
 	var firstErr error
 	for i := range g.Size() {
-		p, err := l.pointAt(base, g, i)
+		p, err := tb.pointAt(base, g, i)
 		if err == nil {
 			err = p.Check()
 		}
 		if err == nil {
-			l.Target.SLA = cmp.Or(l.Target.SLA, p.Plan.SLA)
+			tb.Target.SLA = cmp.Or(tb.Target.SLA, p.Plan.SLA)
 			return nil
 		}
 
@@ -65,32 +65,32 @@ func (l *TrialBuilder) Prepare(base *config.Base, g Grid) error {
 	return firstErr
 }
 
-func (l *TrialBuilder) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
+func (tb *TrialBuilder) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
 	b, err := g.Apply(base, g.Choice(i))
 	if err != nil {
 		return nil, err
 	}
-	return l.Point(b)
+	return tb.Point(b)
 }
 
 // Sweep runs the points of a shard of a grid that was prepared.
-func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+func (tb *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	if g.Searches() {
-		return l.searchKnees(ctx, base, g, shard)
+		return tb.searchKnees(ctx, base, g, shard)
 	}
 
-	rows, err := l.runRows(ctx, base, g, shard, false)
+	rows, err := tb.runRows(ctx, base, g, shard, false)
 	if err != nil {
 		return nil, err
 	}
-	s := Summarize(g.Names(), rows, l.Target)
+	s := Summarize(g.Names(), rows, tb.Target)
 
-	if l.SlowerFactor > 0 {
-		slower, err := l.runRows(ctx, base, g, shard, true)
+	if tb.SlowerFactor > 0 {
+		slower, err := tb.runRows(ctx, base, g, shard, true)
 		if err != nil {
 			return nil, err
 		}
-		l.addSlower(s, slower)
+		tb.addSlower(s, slower)
 	}
 
 	// A shard may hold only a part of each series, so it reports no knees.
@@ -101,16 +101,16 @@ func (l *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sha
 }
 
 // runRows runs the points of a grid that does not search.
-func (l *TrialBuilder) runRows(
+func (tb *TrialBuilder) runRows(
 	ctx context.Context, base *config.Base, g Grid, shard Shard, slower bool,
 ) ([]study.Row, error) {
 	rows := make([]study.Row, shard.Size(g))
-	err := l.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
-		rows[i], err = l.runRow(ctx, base, g, g.Choice(shard.Index+i*shard.Of), rowOptions{
+	err := tb.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
+		rows[i], err = tb.runRow(ctx, base, g, g.Choice(shard.Index+i*shard.Of), rowOptions{
 			purpose: study.Given,
 			slower:  slower,
 		})
-		l.finishRow(&rows[i])
+		tb.finishRow(&rows[i])
 		return err
 	})
 	return rows, err
@@ -125,7 +125,7 @@ type rowOptions struct {
 }
 
 // runRow runs one point of a grid. Pass the result to [TrialBuilder.finishRow].
-func (l *TrialBuilder) runRow(
+func (tb *TrialBuilder) runRow(
 	ctx context.Context, base *config.Base, g Grid, choice []int, opts rowOptions,
 ) (row study.Row, err error) {
 	b, err := g.Apply(base, choice)
@@ -137,18 +137,18 @@ func (l *TrialBuilder) runRow(
 	row.Purpose = opts.purpose
 
 	if err == nil && opts.slower {
-		b, err = l.slowerConfig(b)
+		b, err = tb.slowerConfig(b)
 	}
 	var p *Point
 	if err == nil {
-		p, err = opts.repetition.Point(l, b)
+		p, err = opts.repetition.Point(tb, b)
 	}
 
 	// An impossible point gets a refused trial, and the sweep goes on.
 	if err != nil {
 		row.Trial = RefusedTrial(err)
-		l.Runner.Count()
-		l.emitRow(g.Names(), &row, opts.slower)
+		tb.Runner.Count()
+		tb.emitRow(g.Names(), &row, opts.slower)
 		return row, nil
 	}
 
@@ -156,28 +156,28 @@ func (l *TrialBuilder) runRow(
 	if opts.purpose != study.Given {
 		p.markInner()
 	}
-	row.Trial, err = l.runWith(ctx, l.Runner.Outcome, p, false)
+	row.Trial, err = tb.runWith(ctx, tb.Runner.Outcome, p, false)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return row, err
 	case err != nil:
 		return row, fmt.Errorf("with %s: %w", describePoint(g.Names(), row.Labels), err)
-	case row.Verdict(&l.Target) == slo.NoStart:
+	case row.Verdict(&tb.Target) == slo.NoStart:
 		row.Reason = study.WouldNotStart
 	}
 
 	row.Unreached = isLoadUnreached(g.Names(), row.Trial)
-	l.emitRow(g.Names(), &row, opts.slower)
+	tb.emitRow(g.Names(), &row, opts.slower)
 	return row, nil
 }
 
 // finishRow checks the trial of a row, if it has one, and keeps only as much of it as the results show.
-func (l *TrialBuilder) finishRow(row *study.Row) {
+func (tb *TrialBuilder) finishRow(row *study.Row) {
 	if row.Trial == nil {
 		return
 	}
-	if l.Judge != nil && row.Status == study.OK {
-		row.Held = l.Judge(row.Summary)
+	if tb.Judge != nil && row.Status == study.OK {
+		row.Held = tb.Judge(row.Summary)
 	}
 	row.Trial = row.Brief()
 }

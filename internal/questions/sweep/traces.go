@@ -23,10 +23,10 @@ type openedTrace struct {
 
 // Open reads the traces of a grid. It keeps a single one in memory, unless that is large and has an excerpt, and of
 // several as many as [AreSmallTraces] accepts. The others are read again for each trial, and must not change.
-func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
+func (tb *TrialBuilder) Open(base *config.Base, g Grid) error {
 	const maxPooled = 3 // large traces, each of which stays in memory once it is scaled or repeated
-	l.tracesBySettings = map[string]openedTrace{}
-	l.Target.SLA = base.Written().SLA
+	tb.tracesBySettings = map[string]openedTrace{}
+	tb.Target.SLA = base.Written().SLA
 
 	// Only the axes that change the trace matter here.
 	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool {
@@ -40,7 +40,7 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 		}
 		if len(g) == 0 {
 			cfg = base // so that it learns how the trace is read
-			if err := l.checkMemoryEarly(cfg.Written(), memory.Available()); err != nil {
+			if err := tb.checkMemoryEarly(cfg.Written(), memory.Available()); err != nil {
 				return err
 			}
 		}
@@ -55,12 +55,12 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 		}
 		opened = append(opened, t)
 		if rebuilt, ok := t.(*frommetrics.Trace); ok {
-			l.rebuiltTraces = append(l.rebuiltTraces, rebuilt)
+			tb.rebuiltTraces = append(tb.rebuiltTraces, rebuilt)
 		}
 
 		var entry openedTrace
 		if g.Size() == 1 {
-			entry, err = l.loadOnlyTrace(t, cfg.Written())
+			entry, err = tb.loadOnlyTrace(t, cfg.Written())
 		} else {
 			entry, err = newOpenedTrace(t, AreSmallTraces(opened...))
 		}
@@ -72,46 +72,46 @@ func (l *TrialBuilder) Open(base *config.Base, g Grid) error {
 		}
 
 		// Opening a trace can add to its settings, so it is stored under both keys.
-		l.tracesBySettings[keyBeforeOpen] = entry
-		l.tracesBySettings[traceKey(cfg)] = entry
+		tb.tracesBySettings[keyBeforeOpen] = entry
+		tb.tracesBySettings[traceKey(cfg)] = entry
 	}
 
 	if g.Size() == 1 {
-		l.Target.TraceDigest = rundir.Digest(opened[0])
+		tb.Target.TraceDigest = rundir.Digest(opened[0])
 	}
 	return checkFilesUnchanged(opened)
 }
 
 // Use is like [TrialBuilder.Open] for one configuration whose trace is already in memory.
-func (l *TrialBuilder) Use(base *config.Base, t trace.Trace) error {
-	s, err := newOpenedTrace(t, false)
-	l.tracesBySettings = map[string]openedTrace{traceKey(base): s}
+func (tb *TrialBuilder) Use(base *config.Base, t trace.Trace) error {
+	opened, err := newOpenedTrace(t, false)
+	tb.tracesBySettings = map[string]openedTrace{traceKey(base): opened}
 	return err
 }
 
 // loadOnlyTrace prepares the one trace that all trials of a study use. It returns an error if the memory is too small.
-func (l *TrialBuilder) loadOnlyTrace(t trace.Trace, c *config.Config) (openedTrace, error) {
-	every := l.Thinning(t, c)
-	if err := checkMemory(t, every, memory.Available(), 1); err != nil {
+func (tb *TrialBuilder) loadOnlyTrace(t trace.Trace, c *config.Config) (openedTrace, error) {
+	thinning := tb.Thinning(t, c)
+	if err := checkMemory(t, thinning, memory.Available(), 1); err != nil {
 		return openedTrace{}, err
 	}
-	return newOpenedTrace(t, every == 0 || t.Report().Rows <= maxSmallRows)
+	return newOpenedTrace(t, thinning == 0 || t.Report().Rows <= maxSmallRows)
 }
 
-func newOpenedTrace(t trace.Trace, inMemory bool) (s openedTrace, err error) {
-	s.trace = t
+func newOpenedTrace(t trace.Trace, inMemory bool) (opened openedTrace, err error) {
+	opened.trace = t
 	if inMemory {
-		s.trace, err = trace.InMemory(t)
+		opened.trace, err = trace.InMemory(t)
 		if err != nil {
-			return s, err
+			return opened, err
 		}
 	} else {
 		for _, f := range filesRead(t) {
 			input.Watch(f.Path)
 		}
 	}
-	s.digest, err = traceDigest(s.trace)
-	return s, err
+	opened.digest, err = traceDigest(opened.trace)
+	return opened, err
 }
 
 // filesRead returns the files that a pass over a trace reads. Rebuilt traffic only bears the name of its source.
@@ -157,6 +157,6 @@ func traceKey(b *config.Base) string {
 }
 
 // Trace returns the trace of a configuration of the grid that was opened.
-func (l *TrialBuilder) Trace(b *config.Base) trace.Trace {
-	return l.tracesBySettings[traceKey(b)].trace
+func (tb *TrialBuilder) Trace(b *config.Base) trace.Trace {
+	return tb.tracesBySettings[traceKey(b)].trace
 }

@@ -22,8 +22,8 @@ type Traffic struct {
 
 // Run returns the trial of a configuration on the traffic, and its point. An impossible configuration has a
 // refused trial and no point. With abort, the run stops as soon as the target is out of reach.
-func (t Traffic) Run(ctx context.Context, l *TrialBuilder, b *config.Base, abort bool) (*study.Trial, *Point, error) {
-	p, err := l.PointUnder(t.Opposite, t.Copies, ForExcerpt(b, t.Every))
+func (t Traffic) Run(ctx context.Context, tb *TrialBuilder, b *config.Base, abort bool) (*study.Trial, *Point, error) {
+	p, err := tb.PointUnder(t.Opposite, t.Copies, ForExcerpt(b, t.Every))
 	if err != nil {
 		return RefusedTrial(err), nil, nil
 	}
@@ -33,6 +33,6 @@ func (t Traffic) Run(ctx context.Context, l *TrialBuilder, b *config.Base, abort
 	p.markInner()
 	p.Inner = p.Inner || t.NoFullLoad
 
-	result, err := l.RunExcerpt(ctx, p, t.Every, abort)
+	result, err := tb.RunExcerpt(ctx, p, t.Every, abort)
 	return result, p, err
 }

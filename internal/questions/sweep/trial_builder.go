@@ -70,24 +70,24 @@ type Point struct {
 }
 
 // Point resolves a configuration. An error means that it is impossible.
-func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
-	resolved, err := b.Resolve()
+func (tb *TrialBuilder) Point(cfg *config.Base) (*Point, error) {
+	resolved, err := cfg.Resolve()
 	if err != nil {
 		return nil, err
 	}
 
 	p := &Point{
-		Base:     b,
+		Base:     cfg,
 		Plan:     resolved.Plan(),
 		Sections: resolved.Sections(),
 		resolved: resolved,
-		trace:    l.Trace(b),
+		trace:    tb.Trace(cfg),
 	}
-	p.traceDigest = l.tracesBySettings[traceKey(b)].digest
+	p.traceDigest = tb.tracesBySettings[traceKey(cfg)].digest
 
 	var prices []keys.Assignment
 	for i, pool := range p.Plan.Pools {
-		usd, known := l.Prices[pool.GPUName()]
+		usd, known := tb.Prices[pool.GPUName()]
 		if !known || (pool.USDPerGPUHour != nil && *pool.USDPerGPUHour == usd) {
 			continue
 		}
@@ -105,11 +105,11 @@ func (l *TrialBuilder) Point(b *config.Base) (*Point, error) {
 	}
 
 	// Resolve again with the prices in the configuration.
-	b, err = b.With(prices...)
+	cfg, err = cfg.With(prices...)
 	if err != nil {
 		return nil, err
 	}
-	return l.Point(b)
+	return tb.Point(cfg)
 }
 
 // markInner makes a point an inner trial of a search. Without a rate that changes nothing, so its digest stays.
@@ -125,28 +125,28 @@ func (p *Point) Check() error {
 }
 
 // Run returns the trial of a point. With abort, it stops as soon as the target is out of reach.
-func (l *TrialBuilder) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, error) {
-	return l.runWith(ctx, func(ctx context.Context, s trial.Spec) (*study.Trial, error) {
-		s.Ended = func(t *study.Trial) { l.emitCandidate(ctx, p, t) }
-		return l.Runner.Run(ctx, s)
+func (tb *TrialBuilder) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, error) {
+	return tb.runWith(ctx, func(ctx context.Context, s trial.Spec) (*study.Trial, error) {
+		s.Ended = func(t *study.Trial) { tb.emitCandidate(ctx, p, t) }
+		return tb.Runner.Run(ctx, s)
 	}, p, abort)
 }
 
 // RunToday returns the trial of the fleet that wrote the trace, with the log's own attainment if that is known.
-func (l *TrialBuilder) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
+func (tb *TrialBuilder) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
 	p.Today = p.Plan.Assumed == nil && measurement.Comparable(p.trace, p.Plan.Arrival)
-	return l.Run(ctx, p, false)
+	return tb.Run(ctx, p, false)
 }
 
-func (l *TrialBuilder) runWith(
-	ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool,
+func (tb *TrialBuilder) runWith(
+	ctx context.Context, runSpec func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool,
 ) (*study.Trial, error) {
-	digest, err := l.Digest(p, abort)
+	digest, err := tb.Digest(p, abort)
 	if err != nil {
 		return RefusedTrial(err), input.CheckUnchanged()
 	}
 
-	target := l.Target
+	target := tb.Target
 	spec := trial.Spec{
 		Plan:       p.Plan,
 		Trace:      p.trace,
@@ -164,7 +164,7 @@ func (l *TrialBuilder) runWith(
 	} else if p.Longer {
 		spec.CapacityCheck = run.IfBusy
 	}
-	return outcome(ctx, spec)
+	return runSpec(ctx, spec)
 }
 
 // RefusedTrial returns the trial of an impossible point.

@@ -112,7 +112,7 @@ func newComparison(base, new []*runs.Run, options Options) (*comparison, error) 
 	c.findEquivalentRuns()
 	obstacle := c.pairRuns()
 	c.allRuns = slices.Concat(c.runsBySide[:]...)
-	c.IsTimedLoop = (options.SameWorkload || c.repeatsAReplaysLoad()) &&
+	c.IsTimedLoop = (options.SameWorkload || c.sharesLoadWithReplay()) &&
 		!slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.Timed() })
 	c.excuseTimeLimit()
 

@@ -38,7 +38,7 @@ func (c *comparison) chooseMethod(obstacle string) {
 		}
 	case !c.overlap.sameRequests, slices.ContainsFunc(c.allRuns, c.tooFewPaired), obstacle != "" && !c.SameWork:
 		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, c.whyUnpaired())+c.recordedTimeNote()
-	case c.storedWithoutTerms():
+	case c.mixesCorrectionTerms():
 		c.Method, c.NoVerdict = SideBySide,
 			"one side was simulated without the terms of the correction, as Reprise 0.9 did: simulate both sides again"
 	case c.Pairing != nil:
@@ -59,9 +59,9 @@ func (c *comparison) chooseMethod(obstacle string) {
 	}
 }
 
-// storedWithoutTerms reports whether the sides have one correction, and only one of them has its terms. Reprise 0.9
+// mixesCorrectionTerms reports whether the sides have one correction, and only one of them has its terms. Reprise 0.9
 // gave those to the measured setup alone.
-func (c *comparison) storedWithoutTerms() bool {
+func (c *comparison) mixesCorrectionTerms() bool {
 	pools := c.allPools()
 	lacksTerms := func(d metrics.Deployment) bool { return d.CorrectionTerms == [3]float64{} }
 	i := slices.IndexFunc(pools, func(d metrics.Deployment) bool { return !lacksTerms(d) })

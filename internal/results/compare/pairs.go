@@ -27,7 +27,7 @@ type Pair struct {
 	New     float64 `json:"new_ms"`
 }
 
-const maxSlowerPairs = 10
+const maxListedSlowdowns = 10
 
 func (c *comparison) requestPairs() *Pairs {
 	base, new := c.allRuns[0], c.allRuns[1]
@@ -72,6 +72,6 @@ func (c *comparison) requestPairs() *Pairs {
 			cmp.Compare(a.Request, b.Request),
 		)
 	})
-	pairs.Lost = pairs.Lost[:min(len(pairs.Lost), maxSlowerPairs)]
+	pairs.Lost = pairs.Lost[:min(len(pairs.Lost), maxListedSlowdowns)]
 	return pairs
 }

@@ -62,15 +62,15 @@ func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 	}
 	var resampled [2][]stats.Resampled
 	for _, r := range c.allRuns {
-		d, ok := r.figureValues[figureVariant{f.Key, lostAsInfinite}]
-		if !ok || math.IsNaN(d.All) {
-			d.All = math.NaN()
+		value, ok := r.figureValues[figureVariant{f.Key, lostAsInfinite}]
+		if !ok || math.IsNaN(value.All) {
+			value.All = math.NaN()
 			e.Verdict = NotMeasured
 			e.Reason = r.whyMissing(f, lostAsInfinite)
 		}
 		resampled[r.side], e.runValues[r.side] =
-			append(resampled[r.side], d),
-			append(e.runValues[r.side], d.All)
+			append(resampled[r.side], value),
+			append(e.runValues[r.side], value.All)
 	}
 
 	e.Base, e.New =

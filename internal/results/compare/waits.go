@@ -36,9 +36,9 @@ func (c *comparison) summaryMeanBySide(path string) [2]float64 {
 	return c.meanBySide(func(r *comparedRun) float64 { return r.Figure(path) })
 }
 
-func (c *comparison) meanBySide(figure func(*comparedRun) float64) (means [2]float64) {
+func (c *comparison) meanBySide(valueOf func(*comparedRun) float64) (means [2]float64) {
 	for _, r := range c.allRuns {
-		means[r.side] += figure(r) / float64(len(c.runsBySide[r.side]))
+		means[r.side] += valueOf(r) / float64(len(c.runsBySide[r.side]))
 	}
 	return means
 }

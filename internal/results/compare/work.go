@@ -178,8 +178,8 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	return facts, err
 }
 
-// repeatsAReplaysLoad reports whether all runs store the same load, and at least one is a replay.
-func (c *comparison) repeatsAReplaysLoad() bool {
+// sharesLoadWithReplay reports whether all runs store the same load, and at least one is a replay.
+func (c *comparison) sharesLoadWithReplay() bool {
 	load := c.allRuns[0].storedLoad()
 	hasOtherLoad := func(r *comparedRun) bool { return !reflect.DeepEqual(r.storedLoad(), load) }
 	return load != nil &&

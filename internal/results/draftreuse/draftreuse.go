@@ -66,9 +66,9 @@ func (r *Run) Exceeded() *EarlierPass {
 }
 
 // Examine adds a finding if the server has learnt the outputs.
-func (r *Run) Examine(f *metrics.Findings, server string) {
+func (r *Run) Examine(findings *metrics.Findings, server string) {
 	if e := r.Exceeded(); e != nil {
-		f.Add("warm_cache", "%s has learnt the replayed outputs, so its times are too short: %s of the tokens were accepted drafts, against %s in %s; "+
+		findings.Add("warm_cache", "%s has learnt the replayed outputs, so its times are too short: %s of the tokens were accepted drafts, against %s in %s; "+
 			"restart it before each repetition, or replay work that it has not seen.",
 			server, human.Percent(r.Share()), human.Percent(e.Share()), e.In)
 	}

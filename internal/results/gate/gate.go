@@ -20,15 +20,15 @@ var comparisonPattern = regexp.MustCompile(`^([a-z][\w.]*) *(<=|>=|<|>|=|:) *(\d
 
 var toASCIIOperators = strings.NewReplacer("≤", "<=", "≥", ">=")
 
-// parseComparisons splits a list. validList is shown if a part is not a comparison.
-func parseComparisons(list, validList string) ([]comparison, error) {
+// parseComparisons splits a list. exampleList is shown if a part is not a comparison.
+func parseComparisons(list, exampleList string) ([]comparison, error) {
 	var terms []comparison
 	for text := range strings.SplitSeq(toASCIIOperators.Replace(list), ",") {
 		text = strings.TrimSpace(text)
 		m := comparisonPattern.FindStringSubmatch(strings.ToLower(text))
 		if m == nil {
 			return nil, usererr.New("%q is not a comparison of a name with a limit", text).
-				Remedy("Write it like '%s', in quotes so that the shell keeps < and >.", validList)
+				Remedy("Write it like '%s', in quotes so that the shell keeps < and >.", exampleList)
 		}
 		terms = append(terms, comparison{text, m[1], m[2], m[3], m[4]})
 	}
@@ -153,9 +153,9 @@ var tokenSpeedName = regexp.MustCompile(
 	`^(o?tps|tok(en)?s?_(per_)?s(ec(ond)?)?|speed|interactivity|output_token_throughput_per_user)$`)
 
 // speedToTPOTMs returns the milliseconds per token of a minimum speed such as tps>20, and 0 for any other comparison.
-func speedToTPOTMs(t comparison) float64 {
-	tokensPerSecond, err := t.value(plainUnits)
-	if err != nil || tokensPerSecond == 0 || t.operator[0] == '<' || !tokenSpeedName.MatchString(t.name) {
+func speedToTPOTMs(term comparison) float64 {
+	tokensPerSecond, err := term.value(plainUnits)
+	if err != nil || tokensPerSecond == 0 || term.operator[0] == '<' || !tokenSpeedName.MatchString(term.name) {
 		return 0
 	}
 	return 1000 / tokensPerSecond
@@ -170,8 +170,8 @@ var percentileName = regexp.MustCompile(`^p(\d\d)\.?(\d*)_|_p(\d\d)\.?(\d*)$`)
 func attainmentFlags(terms []comparison) string {
 	var targets []string
 	maxPercent := 0.0
-	for _, t := range terms {
-		name := strings.Replace(strings.TrimSuffix(t.name, "_ms"), "median", "p50", 1)
+	for _, term := range terms {
+		name := strings.Replace(strings.TrimSuffix(term.name, "_ms"), "median", "p50", 1)
 		if m := percentileName.FindStringSubmatch(name); m != nil && !strings.Contains(name, "itl") {
 			percent, _ := strconv.ParseFloat(m[1]+m[3]+"."+m[2]+m[4], 64) // the pattern matches only digits
 			if strings.Contains(name, "p100") {
@@ -181,10 +181,10 @@ func attainmentFlags(terms []comparison) string {
 			name = strings.Replace(name, m[0], "", 1)
 		}
 
-		if slaKeys[name] == "" || t.operator[0] == '>' {
+		if slaKeys[name] == "" || term.operator[0] == '>' {
 			return ""
 		}
-		targets = append(targets, name+"<="+t.number+t.unit)
+		targets = append(targets, name+"<="+term.number+term.unit)
 	}
 	return fmt.Sprintf("--slo '%s' --attain %g%%", strings.Join(targets, ","), maxPercent)
 }

@@ -226,11 +226,11 @@ func (t *causeTester) assignCauses(d *callDelay) {
 		return
 	}
 
-	m, untilMs := d.Miss, d.endMs
+	miss, untilMs := d.Miss, d.endMs
 	if d.beforeFirstToken {
-		untilMs = m.prefillEndMs
+		untilMs = miss.prefillEndMs
 	}
-	d.work = d.rank.prefills.sumBetween(m.arrivalMs, untilMs) // a decode rank computes no prompts
+	d.work = d.rank.prefills.sumBetween(miss.arrivalMs, untilMs) // a decode rank computes no prompts
 	isHeldBack := d.beforeFirstToken && t.checkHeldBack(d)
 	if isHeldBack && d.waitsForDecodes() {
 		d.work.evictedTokens = 0
@@ -238,15 +238,15 @@ func (t *causeTester) assignCauses(d *callDelay) {
 
 	repeatsPrefill := d.workFraction(d.work.evictedTokens+d.work.elsewhereTokens) >= repeatFraction
 	holds := map[Cause]bool{
-		Tools:          m.task != nil && m.task.outsideTooLong(),
-		ClientLag:      d.beforeFirstToken && m.partsMs[partClientLag] >= m.ttftMs()/2,
+		Tools:          miss.task != nil && miss.task.toolsAndPausesTooLong(),
+		ClientLag:      d.beforeFirstToken && miss.partsMs[partClientLag] >= miss.ttftMs()/2,
 		SlowTransfer:   d.beforeFirstToken && d.hasSlowTransfer(),
 		Alone:          t.missesAlone(d),
-		Fault:          m.lostInstance || (t.faultsMatter && t.duringFault(m.Call)),
+		Fault:          miss.lostInstance || (t.faultsMatter && t.duringFault(miss.Call)),
 		SlowStore:      d.hasSlowStore(),
-		ImageQueue:     d.beforeFirstToken && m.partsMs[partImageQueue] >= m.ttftMs()/3,
+		ImageQueue:     d.beforeFirstToken && miss.partsMs[partImageQueue] >= miss.ttftMs()/3,
 		LongPrompts:    d.workFraction(d.work.longPromptTokens) >= 0.5,
-		Burst:          m.prefillRank.pool.isBurstAt(m.arrivalMs),
+		Burst:          miss.prefillRank.pool.isBurstAt(miss.arrivalMs),
 		CacheTooSmall:  repeatsPrefill && d.work.evictedTokens >= d.work.elsewhereTokens,
 		CacheElsewhere: repeatsPrefill && d.work.evictedTokens < d.work.elsewhereTokens,
 		Uneven:         d.hasUnevenLoad(),

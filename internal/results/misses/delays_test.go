@@ -222,7 +222,7 @@ func TestFaultsAreWeighedByTheCallsThatMissed(t *testing.T) {
 func TestATaskIsLateByItsToolsIfTheyFillItsBound(t *testing.T) {
 	for pausesMs, want := range map[float64]bool{399: false, 400: true} {
 		late := lateTask{limitMs: 1000, toolsMs: 600, pausesMs: pausesMs}
-		expect.Same(t, pausesMs, late.outsideTooLong(), want)
+		expect.Same(t, pausesMs, late.toolsAndPausesTooLong(), want)
 	}
 	expect.Same(t, "no call was run alone", (&lateTask{limitMs: 1, inModelMs: 5, aloneMs: 5}).missesAlone(), false)
 }

@@ -49,38 +49,38 @@ type Reason struct {
 }
 
 // Latencies returns the latencies whose bounds were missed.
-func (x *Explanation) Latencies() []*Latency {
+func (e *Explanation) Latencies() []*Latency {
 	return slices.DeleteFunc(
-		[]*Latency{x.Makespan, x.TTFT, x.TPOT, x.E2E},
+		[]*Latency{e.Makespan, e.TTFT, e.TPOT, e.E2E},
 		func(l *Latency) bool { return l == nil || l.Missed == 0 },
 	)
 }
 
 // ShareIn returns the fraction of the completed misses that lost their time in a pool.
-func (x *Explanation) ShareIn(bucket int32, role metrics.Pool) float64 {
-	return x.fractionByPool[poolKey{bucket, role}]
+func (e *Explanation) ShareIn(bucket int32, role metrics.Pool) float64 {
+	return e.fractionByPool[poolKey{bucket, role}]
 }
 
 // Has reports whether a cause is among those that were named.
-func (x *Explanation) Has(c Cause) bool {
-	return slices.ContainsFunc(x.Causes, func(r Reason) bool { return r.Cause == c })
+func (e *Explanation) Has(c Cause) bool {
+	return slices.ContainsFunc(e.Causes, func(r Reason) bool { return r.Cause == c })
 }
 
 // delayList is a list of delays in which those of one call are adjacent.
 type delayList []*callDelay
 
-func (all delayList) filter(keep func(*callDelay) bool) delayList {
-	return slices.DeleteFunc(slices.Clone(all), func(d *callDelay) bool { return !keep(d) })
+func (delays delayList) filter(keep func(*callDelay) bool) delayList {
+	return slices.DeleteFunc(slices.Clone(delays), func(d *callDelay) bool { return !keep(d) })
 }
 
-func (all delayList) withCause(c Cause) delayList {
-	return all.filter(func(d *callDelay) bool { return slices.Contains(d.causes, c) })
+func (delays delayList) withCause(c Cause) delayList {
+	return delays.filter(func(d *callDelay) bool { return slices.Contains(d.causes, c) })
 }
 
 // weightedSum adds up a value over the first delay of each call.
-func (all delayList) weightedSum(valueOf func(*callDelay) float64) (total float64) {
-	for i, d := range all {
-		if i == 0 || all[i-1].Miss != d.Miss {
+func (delays delayList) weightedSum(valueOf func(*callDelay) float64) (total float64) {
+	for i, d := range delays {
+		if i == 0 || delays[i-1].Miss != d.Miss {
 			total += float64(d.weight * valueOf(d))
 		}
 	}
@@ -88,14 +88,16 @@ func (all delayList) weightedSum(valueOf func(*callDelay) float64) (total float6
 }
 
 // weight returns the number of misses that the delays stand for.
-func (all delayList) weight() float64 { return all.weightedSum(func(*callDelay) float64 { return 1 }) }
+func (delays delayList) weight() float64 {
+	return delays.weightedSum(func(*callDelay) float64 { return 1 })
+}
 
 // meanWorkFraction returns the mean fraction that some tokens have in the work that delayed the calls.
-func (all delayList) meanWorkFraction(tokens func(prefillWork) float64) float64 {
-	if len(all) == 0 {
+func (delays delayList) meanWorkFraction(tokens func(prefillWork) float64) float64 {
+	if len(delays) == 0 {
 		return 0
 	}
-	return all.weightedSum(func(d *callDelay) float64 { return d.workFraction(tokens(d.work)) }) / all.weight()
+	return delays.weightedSum(func(d *callDelay) float64 { return d.workFraction(tokens(d.work)) }) / delays.weight()
 }
 
 // mostCommon returns the value that most of the delays have, and the fraction of the calls that have it.
@@ -198,22 +200,22 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 	return result
 }
 
-func (v *diagnosis) missFraction(delays delayList) float64 {
+func (diag *diagnosis) missFraction(delays delayList) float64 {
 	const precision = 1e9 // so that sums of weights reach the thresholds that they equal
-	return math.Round(precision*(delays.weight()/float64(v.numMissed))) / precision
+	return math.Round(precision*(delays.weight()/float64(diag.numMissed))) / precision
 }
 
 // holdsOverall reports whether a cause holds for half of the misses. A cause that is about a fraction of the work also
 // holds if the mean over the misses reaches that fraction.
-func (v *diagnosis) holdsOverall(c Cause) bool {
-	if v.evidence[c] >= mainFraction {
+func (diag *diagnosis) holdsOverall(c Cause) bool {
+	if diag.evidence[c] >= mainFraction {
 		return true
 	}
 
-	evicted, elsewhere := v.delays.meanWorkFraction(evictedTokens), v.delays.meanWorkFraction(elsewhereTokens)
+	evicted, elsewhere := diag.delays.meanWorkFraction(evictedTokens), diag.delays.meanWorkFraction(elsewhereTokens)
 	switch c {
 	case LongPrompts:
-		return v.delays.meanWorkFraction(longPromptTokens) >= 0.5
+		return diag.delays.meanWorkFraction(longPromptTokens) >= 0.5
 	case CacheTooSmall:
 		return evicted+elsewhere >= repeatFraction && evicted >= elsewhere
 	case CacheElsewhere:
@@ -225,35 +227,35 @@ func (v *diagnosis) holdsOverall(c Cause) bool {
 // mainCause returns the first cause that holds. If none does, it is the one that explains most, which is
 // the load unless other causes together explain more. Idle instances come before bursts and caches, because
 // the other instances then have too little time and memory.
-func (v *diagnosis) mainCause() Cause {
+func (diag *diagnosis) mainCause() Cause {
 	// The last cause, Load, is the fallback.
 	specific := causesByPriority[:len(causesByPriority)-1]
-	if v.missFraction(v.delays.withCause(Uneven).filter(poolHasIdle)) >= mainFraction {
+	if diag.missFraction(diag.delays.withCause(Uneven).filter(poolHasIdle)) >= mainFraction {
 		specific = slices.Insert(slices.Clone(specific), slices.Index(specific, Burst), Uneven)
 	}
-	if i := slices.IndexFunc(specific, v.holdsOverall); i >= 0 {
+	if i := slices.IndexFunc(specific, diag.holdsOverall); i >= 0 {
 		return specific[i]
 	}
 
 	strongest := slices.MaxFunc(specific, func(a, b Cause) int {
-		return cmp.Compare(v.evidence[a], v.evidence[b])
+		return cmp.Compare(diag.evidence[a], diag.evidence[b])
 	})
-	if v.evidence[Load] < mainFraction && v.evidence[strongest] >= v.evidence[Load] {
+	if diag.evidence[Load] < mainFraction && diag.evidence[strongest] >= diag.evidence[Load] {
 		return strongest
 	}
 	return Load
 }
 
 // isIndependent reports whether a cause that holds for the same misses as the first one is no mere effect of it.
-func (v *diagnosis) isIndependent(c, first Cause) bool {
+func (diag *diagnosis) isIndependent(c, mainCause Cause) bool {
 	switch c {
 	case SlowTransfer, SlowStore, LongPrompts, Burst, CacheTooSmall, CacheElsewhere:
 		return true
 	case Uneven: // a fault or a long prompt makes calls pile up under any router, and a cache that overflows does so at times
 		const nearlyAll = 0.8
-		return first != Fault && first != LongPrompts && v.evidence[c] >= nearlyAll
+		return mainCause != Fault && mainCause != LongPrompts && diag.evidence[c] >= nearlyAll
 	case HeldBack: // any backlog meets the token budget
-		limit, _ := mostCommon(v.delays.withCause(c), limitOf)
+		limit, _ := mostCommon(diag.delays.withCause(c), limitOf)
 		return limit == limitMaxSeqs
 	}
 	return false
@@ -262,13 +264,13 @@ func (v *diagnosis) isIndependent(c, first Cause) bool {
 // reasons returns the main cause, then those of the misses that it leaves unexplained, and then independent
 // ones that hold for the same misses. They are ranked by their fraction of the misses, after a main cause that holds
 // for half.
-func (v *diagnosis) reasons() []Reason {
+func (diag *diagnosis) reasons() []Reason {
 	for _, c := range causesByPriority {
-		v.evidence[c] = v.missFraction(v.delays.withCause(c))
+		diag.evidence[c] = diag.missFraction(diag.delays.withCause(c))
 	}
-	v.evidence[Lost] = float64(v.numLost) / float64(v.numMissed)
+	diag.evidence[Lost] = float64(diag.numLost) / float64(diag.numMissed)
 
-	first, unexplained := v.takeCause(v.mainCause(), v.delays)
+	first, unexplained := diag.takeCause(diag.mainCause(), diag.delays)
 	reasons := []Reason{first}
 	isNamed := func(c Cause) bool {
 		return slices.ContainsFunc(reasons, func(r Reason) bool {
@@ -281,7 +283,7 @@ func (v *diagnosis) reasons() []Reason {
 		if isNamed(c) && c != Load {
 			continue
 		}
-		further, rest := v.takeCause(c, unexplained)
+		further, rest := diag.takeCause(c, unexplained)
 		isSymptom := c == Load || c == Interrupted || c == Uneven
 		if further.Share >= symptomFraction || (further.Share >= furtherFraction && !isSymptom) {
 			reasons = append(reasons, further)
@@ -291,10 +293,10 @@ func (v *diagnosis) reasons() []Reason {
 
 	for _, c := range causesByPriority {
 		if !isNamed(c) &&
-			v.holdsOverall(c) &&
-			v.isIndependent(c, first.Cause) &&
+			diag.holdsOverall(c) &&
+			diag.isIndependent(c, first.Cause) &&
 			first.Cause != Tools {
-			further, _ := v.takeCause(c, v.delays)
+			further, _ := diag.takeCause(c, diag.delays)
 			reasons = append(reasons, further)
 		}
 	}
@@ -311,39 +313,39 @@ func isCache(c Cause) bool { return c == CacheTooSmall || c == CacheElsewhere }
 
 // takeCause returns the reason of the delays that have a cause, and the other delays. The load of each pool is a cause
 // of its own.
-func (v *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList) {
+func (diag *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList) {
 	if c == Lost {
 		return Reason{
 			Cause:        c,
-			Share:        v.evidence[c],
-			Text:         v.whyLost(),
-			holdsOverall: v.holdsOverall(c),
+			Share:        diag.evidence[c],
+			Text:         diag.whyLost(),
+			holdsOverall: diag.holdsOverall(c),
 		}, candidates
 	}
 
 	// A reason names a pool only if two thirds of its misses were delayed there. Load always has one pool.
 	matching := candidates.withCause(c)
-	p, poolFraction := mostCommon(matching, poolOf)
+	mainPool, poolFraction := mostCommon(matching, poolOf)
 	if c == Load {
-		matching = matching.filter(func(d *callDelay) bool { return poolOf(d) == p })
+		matching = matching.filter(func(d *callDelay) bool { return poolOf(d) == mainPool })
 	} else if poolFraction < 2.0/3 || c == Tools || c == ClientLag {
-		p = nil
+		mainPool = nil
 	}
 
-	reason := Reason{Cause: c, Share: v.missFraction(matching), holdsOverall: v.holdsOverall(c)}
-	if p != nil && len(v.Summary.PerBucket) > 1 {
-		reason.Bucket = v.bucketName(p.bucket)
+	reason := Reason{Cause: c, Share: diag.missFraction(matching), holdsOverall: diag.holdsOverall(c)}
+	if mainPool != nil && len(diag.Summary.PerBucket) > 1 {
+		reason.Bucket = diag.bucketName(mainPool.bucket)
 	}
-	if p != nil && p.role != metrics.Aggregated && c != SlowTransfer {
-		reason.Pool = p.role.String()
+	if mainPool != nil && mainPool.role != metrics.Aggregated && c != SlowTransfer {
+		reason.Pool = mainPool.role.String()
 	}
 
 	// These causes can hold through the mean work of all delays, so their text quotes that mean.
 	quoted := matching
-	if len(candidates) == len(v.delays) && reason.holdsOverall && (isCache(c) || c == LongPrompts) {
+	if len(candidates) == len(diag.delays) && reason.holdsOverall && (isCache(c) || c == LongPrompts) {
 		quoted = candidates
 	}
-	reason.Text = v.causeText(&reason, quoted, p)
+	reason.Text = diag.causeText(&reason, quoted, mainPool)
 
 	taken := map[*callDelay]bool{}
 	for _, d := range matching {

@@ -12,34 +12,34 @@ import (
 )
 
 // explanationText says how many missed, and adds a sentence for each cause.
-func (r *Run) explanationText(x *Explanation) string {
-	measured := human.Counted(x.Measured, human.Task(x.Judged == "calls"))
+func (r *Run) explanationText(result *Explanation) string {
+	measured := human.Counted(result.Measured, human.Task(result.Judged == "calls"))
 	switch {
-	case x.Measured == 0:
+	case result.Measured == 0:
 		return "The run measured no request."
-	case x.Missed == 0 && r.targetIsAssumed:
+	case result.Missed == 0 && r.targetIsAssumed:
 		return fmt.Sprintf("The run has no SLO, and none of its %s took longer than its %s.",
 			measured, r.assumedTargetName)
-	case x.Missed == 0 && r.numUnchecked > 0:
+	case result.Missed == 0 && r.numUnchecked > 0:
 		return fmt.Sprintf("None of %s is known to have missed the SLO.", measured)
-	case x.Missed == 0:
+	case result.Missed == 0:
 		return fmt.Sprintf("None of %s missed the SLO.", measured)
 	}
 
 	outcome := "missed the SLO"
-	if r.targetIsAssumed && x.Lost == 0 {
+	if r.targetIsAssumed && result.Lost == 0 {
 		outcome = "took longer than the run's " + r.assumedTargetName
 	} else if r.targetIsAssumed {
 		outcome = "were lost or took longer than the run's " + r.assumedTargetName
 	}
 
-	first, extent := x.Causes[0], "mostly"
-	if !first.holdsOverall && len(x.Causes) > 1 {
+	first, extent := result.Causes[0], "mostly"
+	if !first.holdsOverall && len(result.Causes) > 1 {
 		extent = percent(first.Share) + " of them"
 	}
 	text := fmt.Sprintf("%s of %s %s, %s because %s.",
-		human.Count(float64(x.Missed)), measured, outcome, extent, first.Text)
-	for i, further := range x.Causes[1:] {
+		human.Count(float64(result.Missed)), measured, outcome, extent, first.Text)
+	for i, further := range result.Causes[1:] {
 		text += fmt.Sprintf(" A %s cause, for %s of them, is that %s.",
 			[maxCauses - 1]string{"second", "third"}[i], percent(further.Share), further.Text)
 	}
@@ -68,86 +68,86 @@ var limitTexts = [numQueueLimits]string{
 	limitKVMemory:    "a full KV cache",
 }
 
-// causeText describes a cause from the delays that have it. p is their pool, or nil.
-func (v *diagnosis) causeText(r *Reason, delays delayList, p *pool) string {
-	in := ""
-	if r.location() != "" {
-		in = " in " + r.location()
+// causeText describes a cause from the delays that have it. mainPool is their pool, or nil.
+func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *pool) string {
+	where := ""
+	if reason.location() != "" {
+		where = " in " + reason.location()
 	}
 	repeated := percent(delays.meanWorkFraction(evictedTokens)+delays.meanWorkFraction(elsewhereTokens)) +
 		" of the work that delayed them was repeated prefill"
 
-	switch r.Cause {
+	switch reason.Cause {
 	case Tools:
 		return "their tools and think times alone take longer than the SLO allows, which no fleet can change"
 	case ClientLag:
 		return "the client sent them late, which is not the server's fault"
 	case SlowTransfer:
-		return "their KV cache" + in + " moved too slowly from the prefill to the decode instance"
+		return "their KV cache" + where + " moved too slowly from the prefill to the decode instance"
 	case Alone:
-		return "they are too slow even on an idle instance" + in + ", so that more instances cannot help"
+		return "they are too slow even on an idle instance" + where + ", so that more instances cannot help"
 	case Fault:
-		return v.faultText(in)
+		return diag.faultText(where)
 	case SlowStore:
 		if source, _ := mostCommon(delays, func(d *callDelay) tier.Tier { return d.tier }); source != tier.Device {
-			return "their cached blocks" + in + " were slow to load from " + source.Place()
+			return "their cached blocks" + where + " were slow to load from " + source.Place()
 		}
-		return "forward passes" + in + " waited until their blocks were stored in the CPU offload cache"
+		return "forward passes" + where + " waited until their blocks were stored in the CPU offload cache"
 	case ImageQueue:
-		return "they waited in the queue in which the CPU of an instance" + in +
+		return "they waited in the queue in which the CPU of an instance" + where +
 			" preprocesses images, so that more instances help and more GPUs in each do not"
 	case LongPrompts:
 		return fmt.Sprintf("a few very long prompts%s held them up: these were %s of the work that delayed them",
-			in, percent(delays.meanWorkFraction(longPromptTokens)))
+			where, percent(delays.meanWorkFraction(longPromptTokens)))
 	case Burst:
-		if v.arrivedBeforeScaleUp(delays, p) {
-			return "the load" + in +
+		if diag.arrivedBeforeScaleUp(delays, mainPool) {
+			return "the load" + where +
 				" rose to more than twice its mean before the autoscaler had added the instances for it"
 		}
-		return "they arrived in a burst" + in + ", at more than twice the mean rate"
+		return "they arrived in a burst" + where + ", at more than twice the mean rate"
 	case CacheTooSmall:
-		if p != nil && p.NoPrefixCache {
-			return "prefix caching is off" + in + ": " + repeated
+		if mainPool != nil && mainPool.NoPrefixCache {
+			return "prefix caching is off" + where + ": " + repeated
 		}
-		return "the cache" + in + " is too small to keep their prefix: " + repeated
+		return "the cache" + where + " is too small to keep their prefix: " + repeated
 	case CacheElsewhere:
-		return "another instance" + in + " had their prefix cached: " + repeated
+		return "another instance" + where + " had their prefix cached: " + repeated
 	case Uneven:
-		if p != nil && p.numIdle > 0 {
-			return "the router" + in + " left " + human.Plural(p.numIdle, "instance") + " idle and crowded the others"
+		if mainPool != nil && mainPool.numIdle > 0 {
+			return "the router" + where + " left " + human.Plural(mainPool.numIdle, "instance") + " idle and crowded the others"
 		}
-		return "the router" + in + " sent them to an instance that held more than twice the requests of the others"
+		return "the router" + where + " sent them to an instance that held more than twice the requests of the others"
 	case HeldBack:
 		limit, _ := mostCommon(delays, limitOf)
 		if limit == limitPolicyDelay {
-			return "the policy program delayed them before their instance" + in + " got them"
+			return "the policy program delayed them before their instance" + where + " got them"
 		}
-		return limitTexts[limit] + in + " kept them in the queue, although their instance had spare capacity"
+		return limitTexts[limit] + where + " kept them in the queue, although their instance had spare capacity"
 	case Interrupted:
-		return "other prompts" + in + " interrupted their decoding, while their TTFT had time to spare"
+		return "other prompts" + where + " interrupted their decoding, while their TTFT had time to spare"
 	}
 
 	// The cause is Load. It is only the fallback, so do not blame the fleet's size if the queue was not observed.
-	if v.Logged() {
+	if diag.Logged() {
 		return "they were delayed by something that the log does not show, such as a queue or a stall"
 	}
 	if unseen, _ := mostCommon(delays, func(d *callDelay) bool { return d.beforeFirstToken && d.partsMs[partUnreported] > 0 }); unseen {
 		return "they were delayed by something that the replay does not show, such as a queue or a stall"
 	}
 
-	if v.followsPermanentFault(delays) {
-		return cmp.Or(r.location(), "the fleet") + " is too small for the load after " + v.faultText("")
+	if diag.followsPermanentFault(delays) {
+		return cmp.Or(reason.location(), "the fleet") + " is too small for the load after " + diag.faultText("")
 	}
-	if v.arrivedBeforeScaleUp(delays, p) {
-		return cmp.Or(r.location(), "the fleet") + " had not yet grown to the size that the load needed"
+	if diag.arrivedBeforeScaleUp(delays, mainPool) {
+		return cmp.Or(reason.location(), "the fleet") + " had not yet grown to the size that the load needed"
 	}
-	return cmp.Or(r.location(), "the fleet") + " is too small for the load"
+	return cmp.Or(reason.location(), "the fleet") + " is too small for the load"
 }
 
 // arrivedBeforeScaleUp reports whether most of the delayed calls arrived while a growing pool, which may be nil, was
 // below its largest size.
-func (v *diagnosis) arrivedBeforeScaleUp(delays delayList, p *pool) bool {
-	grew := p != nil && p.fixedSize == 0 && v.Summary.Scaling.Started > 0
+func (diag *diagnosis) arrivedBeforeScaleUp(delays delayList, p *pool) bool {
+	grew := p != nil && p.fixedSize == 0 && diag.Summary.Scaling.Started > 0
 	if !grew {
 		return false
 	}
@@ -157,13 +157,13 @@ func (v *diagnosis) arrivedBeforeScaleUp(delays delayList, p *pool) bool {
 }
 
 // whyLost says how most of the lost calls or tasks ended.
-func (v *diagnosis) whyLost() string {
-	if 2*v.numCutOffTasks > v.numLost {
+func (diag *diagnosis) whyLost() string {
+	if 2*diag.numCutOffTasks > diag.numLost {
 		return "the run ended before they did"
 	}
 
 	text, maxCount := "they did not complete", int64(0)
-	outcomes := v.Summary.Accounting.Reasons
+	outcomes := diag.Summary.Accounting.Reasons
 	for _, status := range slices.Sorted(maps.Keys(outcomes)) {
 		for _, why := range slices.Sorted(maps.Keys(outcomes[status])) {
 			isRootCause := why != metrics.Limit && why != metrics.BeforeSnapshot && why != metrics.PredecessorFailed

@@ -48,7 +48,7 @@ func (r *Run) duringFault(c *Call) bool {
 }
 
 // faultsMatter reports whether calls missed at least three times as often during faults as at other times.
-func (r *Run) faultsMatter(misses func(*Call) bool) bool {
+func (r *Run) faultsMatter(isMiss func(*Call) bool) bool {
 	if r.faults == nil {
 		return false
 	}
@@ -62,7 +62,7 @@ func (r *Run) faultsMatter(misses func(*Call) bool) bool {
 		if c.isMeasured {
 			n.total++
 		}
-		if c.isMeasured && misses(c) {
+		if c.isMeasured && isMiss(c) {
 			n.numMissed++
 		}
 	}
@@ -70,16 +70,16 @@ func (r *Run) faultsMatter(misses func(*Call) bool) bool {
 }
 
 // faultText names the faults of the run. in says where they delayed calls.
-func (r *Run) faultText(in string) string {
+func (r *Run) faultText(where string) string {
 	f := r.Summary.Faults
 	// The words name the kind of fault only if the run had nothing but crashes, or nothing but hangs.
 	switch {
 	case f == nil || f.Slowdowns+f.Restarts > 0 || (f.Crashes > 0 && f.Hangs > 0):
-		return "an instance" + in + " had failed, slowed down or was restarting"
+		return "an instance" + where + " had failed, slowed down or was restarting"
 	case f.Hangs > 0:
-		return instancesText(f.Hangs) + in + " had hung"
+		return instancesText(f.Hangs) + where + " had hung"
 	}
-	return instancesText(f.Crashes) + in + " had crashed"
+	return instancesText(f.Crashes) + where + " had crashed"
 }
 
 func instancesText(n int) string {

@@ -100,33 +100,33 @@ func (s *timeSplitter) assign(p latencyPart, ms float64) {
 }
 
 // splitLatency splits the latency of a completed call.
-func splitLatency(r *rundir.Record) (t partTimes) {
-	firstMs := optional.IfNaN(r.FirstMs, r.EndMs)
-	beforeFirstToken := timeSplitter{&t, firstMs - r.ArrivalMs}
-	afterFirstToken := timeSplitter{&t, optional.IfNaN(r.LastMs, r.EndMs) - firstMs}
+func splitLatency(row *rundir.Record) (times partTimes) {
+	firstMs := optional.IfNaN(row.FirstMs, row.EndMs)
+	beforeFirstToken := timeSplitter{&times, firstMs - row.ArrivalMs}
+	afterFirstToken := timeSplitter{&times, optional.IfNaN(row.LastMs, row.EndMs) - firstMs}
 
 	// Split the decode phase before the TTFT, which gets only the recomputation that does not fit after the first
 	// token.
-	if r.Split.Present && !math.IsNaN(r.Split.DecodeMs) {
-		afterFirstToken.assign(partDecode, r.Split.DecodeMs)
-		afterFirstToken.assign(partRecomputeLater, r.Split.RecomputeMs)
+	if row.Split.Present && !math.IsNaN(row.Split.DecodeMs) {
+		afterFirstToken.assign(partDecode, row.Split.DecodeMs)
+		afterFirstToken.assign(partRecomputeLater, row.Split.RecomputeMs)
 		afterFirstToken.assign(partInterruptions, afterFirstToken.leftMs)
 	}
 	afterFirstToken.assign(partDecode, afterFirstToken.leftMs)
 
-	if r.Live != nil {
-		beforeFirstToken.assign(partRouterHold, r.RouterQueueMs)
-		beforeFirstToken.assignLiveParts(r.Live)
+	if row.Live != nil {
+		beforeFirstToken.assign(partRouterHold, row.RouterQueueMs)
+		beforeFirstToken.assignLiveParts(row.Live)
 	} else {
-		beforeFirstToken.assignSimulatedParts(r)
+		beforeFirstToken.assignSimulatedParts(row)
 	}
-	if r.Live == nil && r.LocalPolicy == "program" {
-		t[partRouterHold] = min(t[partRouting], optional.IfNaN(r.RouterQueueMs, 0))
-		t[partRouting] -= t[partRouterHold]
+	if row.Live == nil && row.LocalPolicy == "program" {
+		times[partRouterHold] = min(times[partRouting], optional.IfNaN(row.RouterQueueMs, 0))
+		times[partRouting] -= times[partRouterHold]
 	}
 
 	beforeFirstToken.assign(partRest, beforeFirstToken.leftMs)
-	return t
+	return times
 }
 
 func (s *timeSplitter) assignLiveParts(c *rundir.LiveCall) {
@@ -138,52 +138,52 @@ func (s *timeSplitter) assignLiveParts(c *rundir.LiveCall) {
 	}
 }
 
-func (s *timeSplitter) assignSimulatedParts(r *rundir.Record) {
-	reserveMs := reservedFirstMs(r)
+func (s *timeSplitter) assignSimulatedParts(row *rundir.Record) {
+	reserveMs := reservedFirstMs(row)
 	s.assign(partReserve, reserveMs)
 
 	// A prefetch and the preprocessing of images precede the submission, so they are taken out of the routing time.
-	prefetchMs := optional.IfNaN(r.Tiers.PrefetchMs, 0)
-	queuedLoadsMs := max(0, min(r.Tiers.LoadWaitMs-r.Tiers.ReloadWaitMs-prefetchMs, r.QueueMs))
-	if m := r.Images; m != nil {
+	prefetchMs := optional.IfNaN(row.Tiers.PrefetchMs, 0)
+	queuedLoadsMs := max(0, min(row.Tiers.LoadWaitMs-row.Tiers.ReloadWaitMs-prefetchMs, row.QueueMs))
+	if m := row.Images; m != nil {
 		s.assign(partOwnImages, m.HostMs)
 		s.assign(partImageQueue, m.QueueMs-m.HostMs)
 	}
 	s.assign(partRouting,
-		r.SubmitMs-r.ArrivalMs-reserveMs-prefetchMs-s.partTimes[partOwnImages]-s.partTimes[partImageQueue])
+		row.SubmitMs-row.ArrivalMs-reserveMs-prefetchMs-s.partTimes[partOwnImages]-s.partTimes[partImageQueue])
 	s.assign(partKVLoads, prefetchMs+queuedLoadsMs)
-	s.assign(partQueue, r.QueueMs-queuedLoadsMs)
+	s.assign(partQueue, row.QueueMs-queuedLoadsMs)
 
-	if r.Handoff != nil {
-		p := r.TTFTParts()
+	if row.Handoff != nil {
+		p := row.TTFTParts()
 		s.assign(partReserve, p.Reserve)
 		s.assign(partTransfer, p.Transfer)
 		s.assign(partDecodeQueue, p.DecodeQueue)
 		s.assign(partFirstStep, p.FirstStep)
 	}
 
-	if !r.Split.Present || math.IsNaN(r.Split.OwnPrefillMs) {
-		s.assign(partOwnPrefill, r.PrefillMs)
+	if !row.Split.Present || math.IsNaN(row.Split.OwnPrefillMs) {
+		s.assign(partOwnPrefill, row.PrefillMs)
 		return
 	}
-	s.assign(partOwnPrefill, r.Split.OwnPrefillMs)
-	s.assign(partRecompute, r.Split.RecomputeMs-s.partTimes[partRecomputeLater])
-	s.assign(partOthersPrefill, r.PrefillMs-s.partTimes[partOwnPrefill]-s.partTimes[partRecompute])
+	s.assign(partOwnPrefill, row.Split.OwnPrefillMs)
+	s.assign(partRecompute, row.Split.RecomputeMs-s.partTimes[partRecomputeLater])
+	s.assign(partOthersPrefill, row.PrefillMs-s.partTimes[partOwnPrefill]-s.partTimes[partRecompute])
 }
 
 // reservedFirstMs returns the wait for a decode rank's blocks if it came before the prefill, as under SGLang.
-func reservedFirstMs(r *rundir.Record) float64 {
-	if h := r.Handoff; h != nil && h.ReservedMs <= r.SubmitMs {
-		return max(0, h.ReservedMs-r.ArrivalMs-optional.IfNaN(r.RouterQueueMs, 0))
+func reservedFirstMs(row *rundir.Record) float64 {
+	if h := row.Handoff; h != nil && h.ReservedMs <= row.SubmitMs {
+		return max(0, h.ReservedMs-row.ArrivalMs-optional.IfNaN(row.RouterQueueMs, 0))
 	}
 	return 0
 }
 
 // moveLoadOutOfPrefill moves the time of a load from the call's prefill to its loads, if the passes waited for it: they
 // take the longer of their compute time and their loads.
-func (c *Call) moveLoadOutOfPrefill(ms float64) {
+func (c *Call) moveLoadOutOfPrefill(loadMs float64) {
 	t := &c.partsMs
-	hiddenByCompute := ms < 0.9*t[partOwnPrefill]
+	hiddenByCompute := loadMs < 0.9*t[partOwnPrefill]
 	if hiddenByCompute {
 		return
 	}
@@ -191,11 +191,11 @@ func (c *Call) moveLoadOutOfPrefill(ms float64) {
 	prefill := timeSplitter{t, t[partOwnPrefill] + t[partOthersPrefill]}
 	t[partOwnPrefill] = 0
 	t[partOthersPrefill] = 0
-	c.inPassLoadMs = min(ms, prefill.leftMs)
+	c.inPassLoadMs = min(loadMs, prefill.leftMs)
 	if c.inPassLoadMs > t[partKVLoads] {
 		c.loadTier = tier.Host
 	}
-	prefill.assign(partKVLoads, ms)
+	prefill.assign(partKVLoads, loadMs)
 	prefill.assign(partOthersPrefill, prefill.leftMs)
 }
 
@@ -206,8 +206,8 @@ func (t *partTimes) add(other *partTimes, first, end latencyPart, factor float64
 	}
 }
 
-// withRepeats returns the call's times with its own prefill split by tokens into new and repeated.
-func (c *Call) withRepeats() *partTimes {
+// partsWithRepeatedPrefill returns the call's times with its own prefill split by tokens into new and repeated.
+func (c *Call) partsWithRepeatedPrefill() *partTimes {
 	t := c.partsMs
 	t[partMissedCache] = float64(t[partOwnPrefill] * (float64(c.evictedTokens+c.elsewhereTokens) / c.computedTokens()))
 	t[partOwnPrefill] -= t[partMissedCache]
@@ -287,7 +287,7 @@ func (r *Run) latencyBreakdown(b latencyBound) *Latency {
 			continue
 		}
 		latency.Missed++
-		callParts := c.withRepeats().partsOf(b, c.numTokenGaps())
+		callParts := c.partsWithRepeatedPrefill().partsOf(b, c.numTokenGaps())
 		sum.add(&callParts, partRouting, partCount, 1)
 		limits = lists.AppendMissing(limits, c.limitMs(b))
 	}

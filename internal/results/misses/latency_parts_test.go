@@ -56,7 +56,7 @@ func TestALoadCountsOnlyIfThePassWaitedForIt(t *testing.T) {
 		expect.Same(t, blocks, fmt.Sprint(c.partsMs, c.inPassLoadMs, c.loadTier == tier.Host), fmt.Sprint(want, want[partKVLoads], blocks >= 90))
 	}
 	c := &Call{Input: 100, cachedTokens: 20, evictedTokens: 15, elsewhereTokens: 5, partsMs: partTimes{partOwnPrefill: 400}}
-	expect.Same(t, "a quarter was computed before", *c.withRepeats(), partTimes{partOwnPrefill: 300, partMissedCache: 100})
+	expect.Same(t, "a quarter was computed before", *c.partsWithRepeatedPrefill(), partTimes{partOwnPrefill: 300, partMissedCache: 100})
 	expect.Same(t, "reusable", c.Reusable(), 40)
 }
 

@@ -230,7 +230,7 @@ func (r *Run) checkableBounds(slo metrics.SLA, row *rundir.Record) *metrics.SLA 
 func (r *Run) Unjudged() int { return r.numUnchecked }
 
 func (r *Run) newCall(row *rundir.Record) *Call {
-	c := &Call{
+	call := &Call{
 		ID:           row.Request,
 		Task:         row.Task,
 		class:        row.Class,
@@ -249,43 +249,43 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 
 	// A log has no times between the arrival and the first token.
 	if r.Logged() {
-		c.partsMs[partUnreported] += c.partsMs[partRest]
-		c.partsMs[partRest] = 0
+		call.partsMs[partUnreported] += call.partsMs[partRest]
+		call.partsMs[partRest] = 0
 	}
 	if r.Info.Policy != nil {
-		c.policyDelayMs = c.partsMs[partRouting] + c.partsMs[partRouterHold] - optional.IfNaN(row.RouterQueueMs, 0)
+		call.policyDelayMs = call.partsMs[partRouting] + call.partsMs[partRouterHold] - optional.IfNaN(row.RouterQueueMs, 0)
 	}
 	if row.Admissions == 0 {
-		c.cachedTokens = -1
+		call.cachedTokens = -1
 	}
 
 	// Blame the loads on the tier that supplied the most blocks, or on the store if prefetching took most of the wait.
 	for source := tier.Device + 1; source < tier.Count; source++ {
 		if blocks := *row.Tiers.From(source); blocks > 0 &&
-			(c.loadTier == tier.Device || blocks > *row.Tiers.From(c.loadTier)) {
-			c.loadTier = source
+			(call.loadTier == tier.Device || blocks > *row.Tiers.From(call.loadTier)) {
+			call.loadTier = source
 		}
 	}
 	if row.Tiers.PrefetchMs > row.Tiers.LoadWaitMs/2 {
-		c.loadTier = tier.Store
+		call.loadTier = tier.Store
 	}
-	c.hostBlocks = max(0, row.Tiers.L1) + max(0, row.Tiers.Storage)
+	call.hostBlocks = max(0, row.Tiers.L1) + max(0, row.Tiers.Storage)
 
-	c.prefillEndMs = c.firstTokenMs
-	c.decodeAdmitMs = c.admitMs
-	c.decodeRank = r.fleet.ensureRank(
-		poolKey{c.Bucket, row.Pool()},
+	call.prefillEndMs = call.firstTokenMs
+	call.decodeAdmitMs = call.admitMs
+	call.decodeRank = r.fleet.ensureRank(
+		poolKey{call.Bucket, row.Pool()},
 		row.Instance,
 		row.Rank,
 	)
-	c.prefillRank = c.decodeRank
+	call.prefillRank = call.decodeRank
 	if h := row.Handoff; h != nil {
-		c.prefillRank = r.fleet.ensureRank(poolKey{c.Bucket, metrics.PrefillPool}, h.PrefillInstance, h.PrefillRank)
-		c.prefillEndMs = optional.IfNaN(h.HeldMs, c.firstTokenMs)
-		c.decodeAdmitMs = optional.IfNaN(h.DecodeAdmitMs, c.firstTokenMs)
-		c.reservedFirstMs = reservedFirstMs(row)
+		call.prefillRank = r.fleet.ensureRank(poolKey{call.Bucket, metrics.PrefillPool}, h.PrefillInstance, h.PrefillRank)
+		call.prefillEndMs = optional.IfNaN(h.HeldMs, call.firstTokenMs)
+		call.decodeAdmitMs = optional.IfNaN(h.DecodeAdmitMs, call.firstTokenMs)
+		call.reservedFirstMs = reservedFirstMs(row)
 	}
-	return c
+	return call
 }
 
 // checkSLO checks a call against its bounds as the summary does. One that was cut short counts as lost.

@@ -107,7 +107,7 @@ func (r *Run) makespanBreakdown() *Latency {
 			continue
 		}
 		if t.callsMs > 0 {
-			sum.add(c.withRepeats(), partRouting, partTools, t.inModelMs/t.callsMs)
+			sum.add(c.partsWithRepeatedPrefill(), partRouting, partTools, t.inModelMs/t.callsMs)
 		}
 		if !seen[t] {
 			seen[t] = true
@@ -133,8 +133,8 @@ func (r *Run) makespanBreakdown() *Latency {
 	return l
 }
 
-// outsideTooLong reports whether the task's tools and pauses alone exceed its bound.
-func (t *lateTask) outsideTooLong() bool { return t.toolsMs+t.pausesMs >= t.limitMs }
+// toolsAndPausesTooLong reports whether the task's tools and pauses alone exceed its bound.
+func (t *lateTask) toolsAndPausesTooLong() bool { return t.toolsMs+t.pausesMs >= t.limitMs }
 
 // missesAlone reports whether the task would be late if each of its calls had the fleet to itself.
 func (t *lateTask) missesAlone() bool {

@@ -86,11 +86,11 @@ func (m Memory) Bar() g.Node {
 
 	// If the model does not fit, the bar spans more than the GPU's memory.
 	barBytes := max(m.Total, m.Weights+m.Runtime+m.Cache, m.Usable+m.Excess)
-	var bar, keys g.Group
+	var bar, legend g.Group
 	addSegment := func(name string, from, bytes float64, colour string, opacity float64) {
 		if bytes > 0 {
 			bar = append(bar, rectangle(from/barBytes, bytes/barBytes, colour, opacity))
-			keys = append(keys, h.Span(
+			legend = append(legend, h.Span(
 				h.Class("key"),
 				swatch(colour, opacity),
 				g.Text(name+" "+human.Fixed(bytes/1e9, 1)),
@@ -108,6 +108,6 @@ func (m Memory) Bar() g.Node {
 		h.Class("memory"),
 		h.P(h.Span(g.Text(title)), h.Span(g.Text(m.Remark))),
 		h.SVG(h.Aria("hidden", "true"), bar),
-		h.P(keys),
+		h.P(legend),
 	)
 }

@@ -142,16 +142,16 @@ func OriginOf(live bool) string {
 type Hardware struct{ Models, GPUs []string }
 
 // HardwareOf returns the hardware of some pools.
-func HardwareOf(pools []metrics.Deployment) (w Hardware) {
+func HardwareOf(pools []metrics.Deployment) (hw Hardware) {
 	for _, d := range pools {
-		w.Add(d.Model, d.GPU)
+		hw.Add(d.Model, d.GPU)
 	}
-	return w
+	return hw
 }
 
 // Add notes the model and the GPU of a pool.
-func (w *Hardware) Add(model, gpu string) {
-	w.Models, w.GPUs = AppendNew(w.Models, model), AppendNew(w.GPUs, strings.ToUpper(gpu))
+func (hw *Hardware) Add(model, gpu string) {
+	hw.Models, hw.GPUs = AppendNew(hw.Models, model), AppendNew(hw.GPUs, strings.ToUpper(gpu))
 }
 
 // AppendNew appends the texts that are neither empty nor in the list.
@@ -160,13 +160,13 @@ func AppendNew(list []string, texts ...string) []string {
 }
 
 // Title names the hardware with its number of GPUs, which may be NaN. It returns "" if it knows no name.
-func (w Hardware) Title(count float64) string {
-	models, gpus := ListOf(w.Models), ListOf(w.GPUs)
+func (hw Hardware) Title(count float64) string {
+	models, gpus := ListOf(hw.Models), ListOf(hw.GPUs)
 	switch {
 	case math.IsNaN(count):
-	case len(w.GPUs) == 1:
+	case len(hw.GPUs) == 1:
 		gpus = human.Short(count) + " × " + gpus
-	case len(w.GPUs) > 1:
+	case len(hw.GPUs) > 1:
 		gpus = human.Short(count) + " GPUs (" + gpus + ")"
 	case models != "":
 		gpus = human.Short(count) + Plural(count, " GPU")

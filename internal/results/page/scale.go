@@ -25,51 +25,51 @@ var TimeSteps = []float64{
 // scaleOf returns axis 0 or 1 for a length in pixels.
 func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 	low, high := p.Extent(axis)
-	s := axisScale{Axis: [...]Axis{p.X, p.Y}[axis]}
+	scale := axisScale{Axis: [...]Axis{p.X, p.Y}[axis]}
 	switch {
-	case s.Max > 0:
-		s.Log = false
-		s.low = s.From
-		s.high = s.Max
-		s.ticks = multiples(s.tickStep(s.Max-s.From, pixels), s.From, s.Max)
-	case s.Unit == Tail:
-		s.high, s.ticks = s.To, append([]float64{math.Log10(2)},
-			multiples(1, 1, s.To)...)
-	case s.Unit == ClockTime:
-		s.low = s.From
-		s.high = s.To
-		s.ticks = multiples(timeStep((s.To-s.From)/10), s.From, s.To)
-	case s.Log && s.Unit == USD: // prices span few decades, so each has ticks at 1, 2 and 5
-		s.ticks = []float64{roundStep(low)}
+	case scale.Max > 0:
+		scale.Log = false
+		scale.low = scale.From
+		scale.high = scale.Max
+		scale.ticks = multiples(scale.tickStep(scale.Max-scale.From, pixels), scale.From, scale.Max)
+	case scale.Unit == Tail:
+		scale.high, scale.ticks = scale.To, append([]float64{math.Log10(2)},
+			multiples(1, 1, scale.To)...)
+	case scale.Unit == ClockTime:
+		scale.low = scale.From
+		scale.high = scale.To
+		scale.ticks = multiples(timeStep((scale.To-scale.From)/10), scale.From, scale.To)
+	case scale.Log && scale.Unit == USD: // prices span few decades, so each has ticks at 1, 2 and 5
+		scale.ticks = []float64{roundStep(low)}
 		// roundStep rounds up. Steps are at most a factor of 2.5 apart, so this gives the step below.
-		if s.ticks[0] > low {
-			s.ticks[0] = roundStep(s.ticks[0] / 2.6)
+		if scale.ticks[0] > low {
+			scale.ticks[0] = roundStep(scale.ticks[0] / 2.6)
 		}
-		for last := s.ticks[0]; last < high; s.ticks = append(s.ticks, last) {
+		for last := scale.ticks[0]; last < high; scale.ticks = append(scale.ticks, last) {
 			last = roundStep(1.5 * last)
 		}
-		s.low = math.Log10(s.ticks[0])
-		s.high = math.Log10(s.ticks[len(s.ticks)-1])
-	case s.Log:
-		s.low, s.high = math.Floor(math.Log10(low)), math.Ceil(math.Log10(high))
-		for _, exponent := range multiples(1, s.low, s.high) {
-			s.ticks = append(s.ticks, math.Pow(10, exponent))
+		scale.low = math.Log10(scale.ticks[0])
+		scale.high = math.Log10(scale.ticks[len(scale.ticks)-1])
+	case scale.Log:
+		scale.low, scale.high = math.Floor(math.Log10(low)), math.Ceil(math.Log10(high))
+		for _, exponent := range multiples(1, scale.low, scale.high) {
+			scale.ticks = append(scale.ticks, math.Pow(10, exponent))
 		}
 	default:
-		step := s.tickStep(high-s.From, pixels)
-		if high == s.From && s.From > 0 {
-			step = roundStep(s.From / 100)
+		step := scale.tickStep(high-scale.From, pixels)
+		if high == scale.From && scale.From > 0 {
+			step = roundStep(scale.From / 100)
 		}
 
 		// Extend the range to whole steps, and to at least one. The 1e-9 absorbs rounding errors.
-		first := math.Floor(s.From/step + 1e-9)
-		s.low, s.high = step*first, step*max(first+1, math.Ceil(high/step-1e-9))
-		if s.Unit == "share" && s.low >= 1 {
-			s.low, s.high = 1-step, 1
+		first := math.Floor(scale.From/step + 1e-9)
+		scale.low, scale.high = step*first, step*max(first+1, math.Ceil(high/step-1e-9))
+		if scale.Unit == "share" && scale.low >= 1 {
+			scale.low, scale.high = 1-step, 1
 		}
-		s.ticks = multiples(step, s.low-float64(step/2), s.high)
+		scale.ticks = multiples(step, scale.low-float64(step/2), scale.high)
 	}
-	return s
+	return scale
 }
 
 // tickStep returns the distance between the ticks of a linear axis.

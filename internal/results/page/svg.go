@@ -303,37 +303,37 @@ func (c *canvas) drawMarks(series []Series) {
 	}
 	dots := slices.Clone(taken)
 
-	for _, s := range series {
-		for _, m := range s.Marks {
-			point := dot(m, c.width)
-			paint := fmt.Sprintf(`fill="%s"`, c.colour(s.ColourName()))
-			if m.Hollow {
-				paint = fmt.Sprintf(`fill="%s" stroke="%s" stroke-width="2"`, c.colour("bg"), c.colour(s.ColourName()))
+	for _, line := range series {
+		for _, mark := range line.Marks {
+			point := dot(mark, c.width)
+			paint := fmt.Sprintf(`fill="%s"`, c.colour(line.ColourName()))
+			if mark.Hollow {
+				paint = fmt.Sprintf(`fill="%s" stroke="%s" stroke-width="2"`, c.colour("bg"), c.colour(line.ColourName()))
 			}
 			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="%g" %s><title>%s at %s</title></circle>`,
-				m.Run, 100*point.x/c.width, 100*point.y/c.height, m.radius(), paint,
-				human.Join(": ", escape(m.Name), human.Number(m.At[1])),
-				human.Number(m.At[0]))
-			if m.Letter != "" {
+				mark.Run, 100*point.x/c.width, 100*point.y/c.height, mark.radius(), paint,
+				human.Join(": ", escape(mark.Name), human.Number(mark.At[1])),
+				human.Number(mark.At[0]))
+			if mark.Letter != "" {
 				c.printf(`<text class="letter" y="3.7" text-anchor="middle" font-size="10.5" font-weight="bold" pointer-events="none" fill="%s">%s</text>`,
-					c.colour("bg"), escape(m.Letter))
+					c.colour("bg"), escape(mark.Letter))
 			}
 
-			if m.Name == "" || m.Letter != "" {
+			if mark.Name == "" || mark.Letter != "" {
 				c.WriteString("</svg>\n")
 				continue
 			}
 
-			if label, found := placeLabel(point, textWidth(m.Name), c.width, dots, taken); found {
+			if label, found := placeLabel(point, textWidth(mark.Name), c.width, dots, taken); found {
 				class, phoneLabel := "wide", label
-				phoneLabel.x += dot(m, phoneWidth).x - point.x
+				phoneLabel.x += dot(mark, phoneWidth).x - point.x
 				if phoneLabel.fits(phoneWidth, takenOnPhone) {
 					class, takenOnPhone = "", append(takenOnPhone, phoneLabel)
 				}
 				taken = append(taken, label)
 				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`,
 					class, label.x-point.x, label.y-point.y+4,
-					c.colour(s.ColourName()), escape(m.Name))
+					c.colour(line.ColourName()), escape(mark.Name))
 			}
 			c.WriteString("</svg>\n")
 		}

@@ -18,12 +18,12 @@ type Fleet struct{ TimeMs, Waiting, Running, KVShare, Instances []float64 }
 // Fleet sums the samples in instances.csv. Live servers are sampled at different times, so each
 // sample holds until the next one.
 func (r *Run) Fleet() (f Fleet, err error) {
-	t, err := r.Table(rundir.SamplesFile, SampleColumns)
+	samples, err := r.Table(rundir.SamplesFile, SampleColumns)
 	if err != nil {
 		return f, err
 	}
 
-	times, instance := t.Numbers("time_ms"), t.Numbers("instance")
+	times, instance := samples.Numbers("time_ms"), samples.Numbers("instance")
 	var rowsByTime, currentRows []int
 	for i, ms := range times {
 		if !math.IsNaN(ms + instance[i]) {
@@ -40,10 +40,10 @@ func (r *Run) Fleet() (f Fleet, err error) {
 		}
 		return total
 	}
-	waiting := t.Numbers("queue_len")
-	running := t.Numbers("running")
-	used := t.Numbers("kv_blocks_used")
-	blocks := t.Numbers("kv_blocks_total")
+	waiting := samples.Numbers("queue_len")
+	running := samples.Numbers("running")
+	used := samples.Numbers("kv_blocks_used")
+	blocks := samples.Numbers("kv_blocks_total")
 
 	for k, i := range rowsByTime {
 		if r.IsLive() {
@@ -57,7 +57,7 @@ func (r *Run) Fleet() (f Fleet, err error) {
 		}
 		f.TimeMs, f.Instances =
 			append(f.TimeMs, times[i]),
-			append(f.Instances, countServing(&t, currentRows))
+			append(f.Instances, countServing(&samples, currentRows))
 		f.Waiting, f.Running =
 			append(f.Waiting, sum(waiting)),
 			append(f.Running, sum(running))

@@ -37,7 +37,7 @@ func (l Load) Compare(other Load) int {
 
 // LogConfig returns the configuration of a run that stands for a log or a benchmark's result. period says that
 // it covers a time, so that nobody chose its number of requests.
-func LogConfig(l Load, period bool) json.RawMessage {
+func LogConfig(l Load, coversPeriod bool) json.RawMessage {
 	arrival := map[string]any{"mode": "trace", "speedup": 1}
 	if math.IsInf(l.Rate, 1) {
 		arrival["process"] = "burst"
@@ -49,7 +49,7 @@ func LogConfig(l Load, period bool) json.RawMessage {
 		arrival["concurrency"] = l.Concurrency
 	}
 
-	text, _ := json.Marshal(map[string]any{"arrival": arrival, "run": map[string]bool{"period": period}}) // its numbers are finite
+	text, _ := json.Marshal(map[string]any{"arrival": arrival, "run": map[string]bool{"period": coversPeriod}}) // its numbers are finite
 	return text
 }
 

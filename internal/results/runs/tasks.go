@@ -113,23 +113,23 @@ func (r *Run) Tasks() ([]Task, error) {
 		if !ok {
 			continue
 		}
-		t := &tasks[k]
-		t.MakespanMs, t.Completed = ms, table.NormalizeBool(complete.At(i)) == "true"
+		task := &tasks[k]
+		task.MakespanMs, task.Completed = ms, table.NormalizeBool(complete.At(i)) == "true"
 
 		resumed := table.NormalizeBool(file.Texts("resumed").At(i)) == "true"
 		isPartial := hasUsers && resumed
 		isUnmeasured := outlasted || isPartial || table.NormalizeBool(measured.At(i)) == "false"
-		leftOut := t.Completed && isUnmeasured
+		leftOut := task.Completed && isUnmeasured
 
 		// With an SLO for tasks, ignore the column "measured", because older folders mark other tasks in it.
 		if hasSLO {
-			t.Judged = !resumed && StartsInside(window, &summary, file.Numbers("start_ms")[i])
-			leftOut = !t.Judged
+			task.Judged = !resumed && StartsInside(window, &summary, file.Numbers("start_ms")[i])
+			leftOut = !task.Judged
 		}
 
 		// A FirstRow of −1 marks the task for deletion below.
 		if leftOut {
-			t.FirstRow = -1
+			task.FirstRow = -1
 		}
 	}
 	return slices.DeleteFunc(tasks, func(t Task) bool { return t.FirstRow < 0 }), nil

@@ -21,11 +21,11 @@ const (
 )
 
 // SegmentOf returns the segment of an arrival, given that arrivals span 0 to last.
-func SegmentOf(arrival, last float64) uint8 {
-	if !(arrival > 0 && last > 0) {
+func SegmentOf(arrival, lastArrival float64) uint8 {
+	if !(arrival > 0 && lastArrival > 0) {
 		return 0
 	}
-	return uint8(min(NumSegments-1, arrival/last*NumSegments))
+	return uint8(min(NumSegments-1, arrival/lastArrival*NumSegments))
 }
 
 // SegmentTotals holds one number for each segment.
@@ -45,13 +45,13 @@ type Bootstrap struct {
 
 // NewBootstrap returns 1,000 resamples.
 func NewBootstrap(seed uint64) *Bootstrap {
-	random, d := rand.New(rand.NewPCG(seed, 0)), &Bootstrap{make([]SegmentTotals, numResamples)}
-	for i := range d.weights {
+	random, b := rand.New(rand.NewPCG(seed, 0)), &Bootstrap{make([]SegmentTotals, numResamples)}
+	for i := range b.weights {
 		for range NumSegments {
-			d.weights[i][random.IntN(NumSegments)]++
+			b.weights[i][random.IntN(NumSegments)]++
 		}
 	}
-	return d
+	return b
 }
 
 // Resampled holds a figure for the full sample and for each resample. An empty resample gives NaN.
@@ -60,56 +60,56 @@ type Resampled struct {
 	Each []float64
 }
 
-func (d *Bootstrap) resample(statistic func(weights *SegmentTotals) float64) Resampled {
+func (b *Bootstrap) resample(statistic func(weights *SegmentTotals) float64) Resampled {
 	result := Resampled{
 		statistic(&SegmentTotals{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}),
-		make([]float64, len(d.weights)),
+		make([]float64, len(b.weights)),
 	}
-	for i := range d.weights {
-		result.Each[i] = statistic(&d.weights[i])
+	for i := range b.weights {
+		result.Each[i] = statistic(&b.weights[i])
 	}
 	return result
 }
 
 // Ratio bootstraps a ratio of sums, such as a mean or a throughput.
-func (d *Bootstrap) Ratio(numerator, denominator SegmentTotals) Resampled {
-	return d.resample(func(w *SegmentTotals) float64 { return numerator.weightedSum(w) / denominator.weightedSum(w) })
+func (b *Bootstrap) Ratio(numerator, denominator SegmentTotals) Resampled {
+	return b.resample(func(w *SegmentTotals) float64 { return numerator.weightedSum(w) / denominator.weightedSum(w) })
 }
 
 // Mean bootstraps the mean of a sample.
-func (d *Bootstrap) Mean(s *Sample) Resampled { return d.Ratio(s.sums, s.counts) }
+func (b *Bootstrap) Mean(s *Sample) Resampled { return b.Ratio(s.sums, s.counts) }
 
 // Quantile bootstraps a quantile of a sample.
-func (d *Bootstrap) Quantile(s *Sample, q float64) Resampled {
-	return d.resample(func(w *SegmentTotals) float64 { return s.quantile(w, q) })
+func (b *Bootstrap) Quantile(s *Sample, q float64) Resampled {
+	return b.resample(func(w *SegmentTotals) float64 { return s.quantile(w, q) })
 }
 
 // Compare returns the change between two sides. The runs of a side are averaged within each resample. The spread of the
 // resamples is the standard error of the change: they are never treated as independent samples.
-func (d *Bootstrap) Compare(base, new []Resampled) Change {
+func (b *Bootstrap) Compare(base, new []Resampled) Change {
 	logRatio := func(valueOf func(Resampled) float64) float64 { return meanLog(new, valueOf) - meanLog(base, valueOf) }
-	c := Untested(logRatio(func(x Resampled) float64 { return x.All }))
+	change := Untested(logRatio(func(x Resampled) float64 { return x.All }))
 
 	var logRatios []float64
-	for i := range d.weights {
+	for i := range b.weights {
 		if v := logRatio(func(x Resampled) float64 { return x.Each[i] }); !math.IsNaN(v) {
 			logRatios = append(logRatios, v)
 		}
 	}
-	if 100*len(logRatios) < 99*len(d.weights) { // the figure exists in too few segments
-		return c
+	if 100*len(logRatios) < 99*len(b.weights) { // the figure exists in too few segments
+		return change
 	}
 
 	// A bootstrap of n segments underestimates the variance by a factor of (n − 1) ÷ n.
-	c.Freedom = NumSegments - 1
-	c.Error = math.Sqrt(variance(logRatios) * NumSegments / c.Freedom)
+	change.Freedom = NumSegments - 1
+	change.Error = math.Sqrt(variance(logRatios) * NumSegments / change.Freedom)
 	switch {
-	case c.Log == 0:
-		c.P = 1
-	case !math.IsNaN(c.Log + c.Error):
-		c.P = studentTails(c.Log/c.Error, c.Freedom)
+	case change.Log == 0:
+		change.P = 1
+	case !math.IsNaN(change.Log + change.Error):
+		change.P = studentTails(change.Log/change.Error, change.Freedom)
 	}
-	return c
+	return change
 }
 
 func meanLog(side []Resampled, valueOf func(Resampled) float64) float64 {

@@ -94,21 +94,21 @@ func arrangements(a, b int) float64 {
 	return n
 }
 
-// SmallestP returns the smallest p that a permutation test of a against b runs can give.
-func SmallestP(a, b int) float64 {
-	if a == b { // the mirrored arrangement differs as much
-		return 2 / arrangements(a, b)
+// SmallestP returns the smallest p that a permutation test of a against numNew runs can give.
+func SmallestP(numBase, numNew int) float64 {
+	if numBase == numNew { // the mirrored arrangement differs as much
+		return 2 / arrangements(numBase, numNew)
 	}
-	return 1 / arrangements(a, b)
+	return 1 / arrangements(numBase, numNew)
 }
 
 // RunsNeeded returns the runs per side, at least 5, that detect a relative change with 80 % power. It
 // uses the upper 80 % bound of the variance, which few runs often underestimate.
 func RunsNeeded(base, new []float64, numPrimary int, change, level float64) int {
 	const minRuns, maxRuns = 5, 1 << 24
-	fa, fb := float64(len(base)-1), float64(len(new)-1)
-	pooled := (float64(variance(sortedLogs(base))*fa) + float64(variance(sortedLogs(new))*fb)) / (fa + fb)
-	maxVariance := float64(pooled * varianceBound(fa+fb))
+	baseFreedom, newFreedom := float64(len(base)-1), float64(len(new)-1)
+	pooled := (float64(variance(sortedLogs(base))*baseFreedom) + float64(variance(sortedLogs(new))*newFreedom)) / (baseFreedom + newFreedom)
+	maxVariance := float64(pooled * varianceBound(baseFreedom+newFreedom))
 	isEnough := func(n int) bool {
 		return float64(n) >= 2*maxVariance*precisionNeeded(float64(2*n-2), numPrimary, change, level) &&
 			float64(numPrimary)*SmallestP(min(n, 20), min(n, 20)) <= level

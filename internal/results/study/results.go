@@ -267,8 +267,8 @@ func (r Record) Number(column string) float64 {
 }
 
 // Records returns the rows as [ReadRecords] would read them, but of the summary's figures only the named ones.
-func (r *Results) Records(figures ...string) []Record {
-	columns := slices.Concat(r.Axes, TrialColumns, figures)
+func (r *Results) Records(metricKeys ...string) []Record {
+	columns := slices.Concat(r.Axes, TrialColumns, metricKeys)
 	records := make([]Record, len(r.Rows))
 	for i := range r.Rows {
 		records[i] = Record{}

@@ -142,15 +142,15 @@ func (d *Deployment) checkCombinations(refusals *refusalList) {
 	}
 
 	// A row holds only if all its traits apply. No trait of a pair applies without a prefill pool.
-	for _, c := range rows {
+	for _, row := range rows {
 		lacks := func(t trait) bool { return (t.isPairTrait && d.prefillPeer == nil) || !t.appliesTo(d) }
-		if slices.ContainsFunc(c.traits, lacks) {
+		if slices.ContainsFunc(row.traits, lacks) {
 			continue
 		}
 
 		kind := BadCombination
 		var traitTexts []string
-		for _, t := range c.traits {
+		for _, t := range row.traits {
 			traitTexts = append(traitTexts, t.text)
 			if t.isPairTrait {
 				kind = BadPair
@@ -161,12 +161,12 @@ func (d *Deployment) checkCombinations(refusals *refusalList) {
 		if len(traitTexts) > 1 {
 			rule += " together with " + strings.Join(traitTexts[1:], " and ")
 		}
-		rule += ", in " + c.engineFunc
+		rule += ", in " + row.engineFunc
 		*refusals = append(*refusals, Refusal{
 			Kind:   kind,
 			Rule:   rule,
 			Text:   rule,
-			Remedy: c.traits[len(c.traits)-1].remedy,
+			Remedy: row.traits[len(row.traits)-1].remedy,
 		})
 	}
 }

@@ -40,26 +40,26 @@ type attentionKinds struct {
 	indexer               *arch.Index
 }
 
-func (d *Deployment) attentionKinds() (k attentionKinds) {
+func (d *Deployment) attentionKinds() (kinds attentionKinds) {
 	m, err := d.loader.Model(d.Latency.ModelName)
 	if err != nil {
-		return k
+		return kinds
 	}
 
-	k.modelName = m.Name
-	k.family = m.Type
+	kinds.modelName = m.Name
+	kinds.family = m.Type
 	for _, l := range m.Caches() {
 		a := &l.Attention
-		k.hasWindows = k.hasWindows || a.Window > 0
-		k.hasStates = k.hasStates || a.Linear != nil
+		kinds.hasWindows = kinds.hasWindows || a.Window > 0
+		kinds.hasStates = kinds.hasStates || a.Linear != nil
 		if a.Linear == nil && a.Latent == nil && a.KVHeads > 0 {
-			k.gqaLayers = append(k.gqaLayers, a)
+			kinds.gqaLayers = append(kinds.gqaLayers, a)
 		}
 		if a.Index.Scores() {
-			k.indexer = a.Index
+			kinds.indexer = a.Index
 		}
 	}
-	return k
+	return kinds
 }
 
 // dcpObstacle says why the server does not divide the context among n GPUs, or returns "". Sources:
@@ -91,15 +91,15 @@ func (d *Deployment) dcpObstacle(n int, kinds *attentionKinds, use Use) string {
 }
 
 // gqaObstacle follows vLLM's ModelConfig.verify_with_parallel_config.
-func gqaObstacle(n, tp int, k *attentionKinds) string {
-	for _, a := range k.gqaLayers {
+func gqaObstacle(n, tp int, kinds *attentionKinds) string {
+	for _, a := range kinds.gqaLayers {
 		switch group := a.Heads / a.KVHeads; {
 		case n > tp/a.KVHeads:
 			return fmt.Sprintf(
 				"vLLM divides the context only among GPUs with the same KV head, and %s has %d for %d GPUs",
-				k.modelName, a.KVHeads, tp)
+				kinds.modelName, a.KVHeads, tp)
 		case group%n != 0:
-			return fmt.Sprintf("the size must divide the %d query heads of a KV head of %s", group, k.modelName)
+			return fmt.Sprintf("the size must divide the %d query heads of a KV head of %s", group, kinds.modelName)
 		}
 	}
 	return ""
@@ -128,10 +128,10 @@ func (d *Deployment) likelyDCPObstacle(kinds *attentionKinds, use Use) string {
 }
 
 // dcpSizes lists the sizes with which the server starts, from 1 upwards.
-func (d *Deployment) dcpSizes(k *attentionKinds, use Use) (sizes []int) {
+func (d *Deployment) dcpSizes(kinds *attentionKinds, use Use) (sizes []int) {
 	const maxSize = 1 << 10
 	for n := 1; n <= min(d.Engine.TensorParallelSize, maxSize); n++ {
-		if d.dcpObstacle(n, k, use) == "" {
+		if d.dcpObstacle(n, kinds, use) == "" {
 			sizes = append(sizes, n)
 		}
 	}
@@ -145,28 +145,28 @@ func (d *Deployment) CheckDCP(use Use) error {
 		return nil
 	}
 
-	k := d.attentionKinds()
-	obstacle := d.dcpObstacle(n, &k, use)
+	kinds := d.attentionKinds()
+	obstacle := d.dcpObstacle(n, &kinds, use)
 	if obstacle == "" {
 		return nil
 	}
 
 	message := usererr.New("%s cannot be %d", usererr.This, n).Because("%s", obstacle)
 	return invalid.Setting(DCPKey, n,
-		message.Remedy("Use %s.", usererr.Or(d.dcpSizes(&k, use))))
+		message.Remedy("Use %s.", usererr.Or(d.dcpSizes(&kinds, use))))
 }
 
 // LargestDCP returns the largest size with which the server starts and that only divides what its GPUs
 // would otherwise copy. It is 1 if there is none, or if no model is named.
 func (d *Deployment) LargestDCP(use Use) int {
-	k := d.attentionKinds()
-	if k.modelName == "" || d.likelyDCPObstacle(&k, use) != "" {
+	kinds := d.attentionKinds()
+	if kinds.modelName == "" || d.likelyDCPObstacle(&kinds, use) != "" {
 		return 1
 	}
 
 	// Under GQA, only the GPUs that share a KV head hold copies of its cache.
-	for _, n := range slices.Backward(d.dcpSizes(&k, use)) {
-		if !slices.ContainsFunc(k.gqaLayers, func(a *arch.Attention) bool {
+	for _, n := range slices.Backward(d.dcpSizes(&kinds, use)) {
+		if !slices.ContainsFunc(kinds.gqaLayers, func(a *arch.Attention) bool {
 			return n > d.Engine.TensorParallelSize/a.KVHeads
 		}) {
 			return n
@@ -205,8 +205,8 @@ func (d *Deployment) checkDividedContext(refusals *refusalList) {
 	if d.Engine.DCP() == 1 {
 		return
 	}
-	k := d.attentionKinds()
-	if obstacle := d.likelyDCPObstacle(&k, d.use); obstacle != "" {
+	kinds := d.attentionKinds()
+	if obstacle := d.likelyDCPObstacle(&kinds, d.use); obstacle != "" {
 		refusals.add(BadCombination, "under %s it does not combine decode context parallelism with %s; set %s=1",
 			d.Engine.Rules, obstacle, DCPKey)
 	}
@@ -217,11 +217,11 @@ func (d *Deployment) DCPFindings() (findings metrics.Findings) {
 	if d.Engine.DCP() == 1 {
 		return nil
 	}
-	k := d.attentionKinds()
+	kinds := d.attentionKinds()
 	if d.UnderVLLM() && d.Engine.EnablePrefixCaching && d.Engine.Layout.Has(capacity.State) {
 		findings.Add("approximate_cache",
 			"With decode context parallelism, hits on the Mamba states of %s are multiples of %d tokens here, while vLLM also hits inside such a block: the prefix cache hit rate may be too low.",
-			k.modelName, d.Engine.Layout.Groups[0].BlockSize)
+			kinds.modelName, d.Engine.Layout.Groups[0].BlockSize)
 	}
 	if !d.UsesRoofline() && d.Latency.Model != "fitted" && d.Latency.Model != "table" {
 		findings.Add("unpriced_dcp",

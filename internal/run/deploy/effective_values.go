@@ -20,14 +20,14 @@ func (d *Deployment) InEffect(key string) any {
 		"engine.vllm.max_num_scheduled_tokens":        *cmp.Or(v.MaxNumScheduledTokens, &d.Engine.MaxNumBatchedTokens),
 	}
 
-	if w := d.Sharded; w != nil && d.GPU != nil {
+	if sharded := d.Sharded; sharded != nil && d.GPU != nil {
 		values[tunable.GPU] = d.GPU.Name
-		values[tunable.Weights] = w.Weights
-		values[tunable.KVCache] = w.Cache.Name
+		values[tunable.Weights] = sharded.Weights
+		values[tunable.KVCache] = sharded.Cache.Name
 		values["latency.mamba_ssm_cache_dtype"] = d.StateFormat()
-		values[tunable.ExpertParallel] = w.Layout.ExpertEP
-		values[tunable.AllExpertParallel] = w.Layout.ExpertEP > 1
-		values["latency.all2all_backend"] = w.Exchange
+		values[tunable.ExpertParallel] = sharded.Layout.ExpertEP
+		values[tunable.AllExpertParallel] = sharded.Layout.ExpertEP > 1
+		values["latency.all2all_backend"] = sharded.Exchange
 		if key == "latency.max_cudagraph_capture_size" && d.Latency.GraphTokens == nil {
 			return d.defaultGraphTokens()
 		}

@@ -71,7 +71,7 @@ var engineKernels = map[string]kernelSupport{
 // checkKernels finds the first thing for which the engine has no kernel on the GPU. Of other makers'
 // devices it knows only that TensorRT-LLM does not run there.
 func (d *Deployment) checkKernels(refusals *refusalList) {
-	k, known := engineKernels[d.Engine.Backend]
+	kernels, known := engineKernels[d.Engine.Backend]
 	if d.GPU == nil || d.GPU.Generation == "" || !known {
 		return
 	}
@@ -84,10 +84,10 @@ func (d *Deployment) checkKernels(refusals *refusalList) {
 		return
 	}
 
-	for _, n := range d.requiredKernels(k) {
-		if capability < n.minCapability {
-			refusals.add(NoKernel, "%s has "+n.description+" only from %s on, not on %s",
-				k.engineName, generationNames[n.minCapability], d.GPU.Name)
+	for _, required := range d.requiredKernels(kernels) {
+		if capability < required.minCapability {
+			refusals.add(NoKernel, "%s has "+required.description+" only from %s on, not on %s",
+				kernels.engineName, generationNames[required.minCapability], d.GPU.Name)
 			return
 		}
 	}
@@ -106,9 +106,9 @@ type kernelRequirement struct {
 }
 
 // requiredKernels lists the kernels of the deployment.
-func (d *Deployment) requiredKernels(k kernelSupport) []kernelRequirement {
+func (d *Deployment) requiredKernels(kernels kernelSupport) []kernelRequirement {
 	sharded := d.Sharded
-	required := []kernelRequirement{{"kernels", k.minCapability}}
+	required := []kernelRequirement{{"kernels", kernels.minCapability}}
 	if anyAttention(sharded.Model, isSparseLatent) && !d.hasAmpereKernels() { // supports_compute_capability of vLLM's sparse MLA backends; DeepGEMM's indexer
 		required = append(required, kernelRequirement{"kernels for sparse MLA", hopper})
 	}
@@ -119,7 +119,7 @@ func (d *Deployment) requiredKernels(k kernelSupport) []kernelRequirement {
 		if f := sharded.Weights[component]; params > 0 && !(gptq && strings.HasPrefix(f.Name, "int")) {
 			required = append(required, kernelRequirement{
 				"kernels for " + f.Name + " weights",
-				k.minByWeightFormat[f.Name],
+				kernels.minByWeightFormat[f.Name],
 			})
 		}
 	}

@@ -99,23 +99,23 @@ func (d *Deployment) riskAtStart() string {
 // weightsAssumed reports whether the formats of the weights are a guess. Checkpoints in 8 bits seldom
 // spare more than the usual modules, so their names are trusted.
 func (d *Deployment) weightsAssumed() bool {
-	w := d.Sharded
-	if w == nil || w.Model.Assumed == "" || d.Latency.Weights != "" || w.Model.CheckpointBytes > 0 {
+	sharded := d.Sharded
+	if sharded == nil || sharded.Model.Assumed == "" || d.Latency.Weights != "" || sharded.Model.CheckpointBytes > 0 {
 		return false
 	}
 
-	spelling, _ := checkpoint.MatchedName(d.Latency.ModelName, w.Model)
-	_, err := arch.Find(cmp.Or(spelling, d.Latency.ModelName))
-	return err != nil || w.Weights[arch.Experts].Bytes < 1
+	matchedName, _ := checkpoint.MatchedName(d.Latency.ModelName, sharded.Model)
+	_, err := arch.Find(cmp.Or(matchedName, d.Latency.ModelName))
+	return err != nil || sharded.Weights[arch.Experts].Bytes < 1
 }
 
 // repacksExperts reports whether MXFP4 experts take an unknown amount of memory: the GPU has no such
 // format, and only gpt-oss's padding has been checked. DeepSeek V4 Pro has 108 GB for each of 8 GPUs, and
 // SGLang loaded 135 on H200s (InferenceX issue 2128).
 func (d *Deployment) repacksExperts() bool {
-	w := d.Sharded
-	return w.Model.MoE() &&
-		w.Weights[arch.Experts] == precision.MXFP4 &&
+	sharded := d.Sharded
+	return sharded.Model.MoE() &&
+		sharded.Weights[arch.Experts] == precision.MXFP4 &&
 		d.GPU.FP4 == 0 &&
-		w.Model.Type != "gpt_oss"
+		sharded.Model.Type != "gpt_oss"
 }

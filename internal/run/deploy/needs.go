@@ -76,17 +76,17 @@ func (d *Deployment) usesDeepEP() bool {
 // GainsByDeepEP reports whether DeepEP, which the deployment lacks, would run on its GPUs and move its experts
 // from Triton's kernel to DeepGEMM's (SGLang's is_deepgemm_moe_runner_backend_enabled).
 func (d *Deployment) GainsByDeepEP() bool {
-	w := d.Sharded
-	if w == nil ||
+	sharded := d.Sharded
+	if sharded == nil ||
 		d.GPU == nil ||
-		w.Exchange != work.Gather ||
-		predict.NoAllToAll(w, d.Engine.Backend) != "" {
+		sharded.Exchange != work.Gather ||
+		predict.NoAllToAll(sharded, d.Engine.Backend) != "" {
 		return false
 	}
 	linkedHopper := d.GPU.Generation == "hopper" && d.GPU.Link > d.GPU.Host
 	return linkedHopper &&
-		w.Weights[arch.Experts] == precision.FP8Block &&
-		support.FitsDeepEP(w.Model, d.Engine.Backend)
+		sharded.Weights[arch.Experts] == precision.FP8Block &&
+		support.FitsDeepEP(sharded.Model, d.Engine.Backend)
 }
 
 // dispatchedTokens returns the tokens that a rank of SGLang hands to DeepEP's low-latency kernels in a decode

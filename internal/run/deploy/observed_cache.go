@@ -31,9 +31,9 @@ func (o *ObservedCache) IsFarOff() bool {
 }
 
 func (d *Deployment) cacheOwner() string {
-	w := d.Sharded
+	sharded := d.Sharded
 	return fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts",
-		w.Model.Name, d.GPUName(), w.Layout, w.Weights, w.Cache.Name,
+		sharded.Model.Name, d.GPUName(), sharded.Layout, sharded.Weights, sharded.Cache.Name,
 		d.Server().Rules, d.Server().Draft.Tokens)
 }
 
@@ -99,32 +99,32 @@ func (d *Deployment) ObservedCache() *ObservedCache {
 
 // correctCache moves an estimated cache by the error that the estimate had on the measured server. The measured
 // settings thus get the reported cache, and a larger memory utilization never gets a smaller one.
-func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, error) {
+func (d *Deployment) correctCache(memory capacity.Breakdown) (capacity.Breakdown, error) {
 	observed := d.ObservedCache()
 	if observed == nil {
-		return b, nil
+		return memory, nil
 	}
 
 	extraBytes := observed.CacheBytes - observed.EstimatedBytes
-	blocks := b.Blocks + int(math.Round(extraBytes/b.BlockBytes))
+	blocks := memory.Blocks + int(math.Round(extraBytes/memory.BlockBytes))
 
 	// The other parts of the memory absorb the difference, the least certain first.
-	for _, part := range []*float64{&b.Runtime, &b.Activations, &b.Weights} {
+	for _, part := range []*float64{&memory.Runtime, &memory.Activations, &memory.Weights} {
 		deducted := min(extraBytes, *part)
 		*part -= deducted
 		extraBytes -= deducted
 	}
 
-	b.Blocks = max(0, blocks)
-	b.Cache = float64(float64(b.Blocks) * b.BlockBytes)
-	if missingBytes := float64(float64(2-blocks) * b.BlockBytes); missingBytes > 0 { // engines reserve one block
-		return b, &capacity.Shortage{
-			Model: d.ModelName(), GPU: d.GPUName(), Memory: b, Needs: b.Usable + missingBytes,
+	memory.Blocks = max(0, blocks)
+	memory.Cache = float64(float64(memory.Blocks) * memory.BlockBytes)
+	if missingBytes := float64(float64(2-blocks) * memory.BlockBytes); missingBytes > 0 { // engines reserve one block
+		return memory, &capacity.Shortage{
+			Model: d.ModelName(), GPU: d.GPUName(), Memory: memory, Needs: memory.Usable + missingBytes,
 			Text: fmt.Sprintf("the server of %s would lack %.1f GB for a KV cache with these settings",
 				observed.Source, max(0.1, missingBytes/1e9)),
 		}
 	}
-	return b, nil
+	return memory, nil
 }
 
 // hasMeasuredCache reports whether the KV cache has the size that a server reported.

@@ -250,11 +250,11 @@ type gpuSetting[T comparable] struct {
 }
 
 func newGPUSetting[T comparable](r *resolver, key string, value *T, defaultValue T) gpuSetting[T] {
-	k := gpuSetting[T]{key: key, value: value}
+	s := gpuSetting[T]{key: key, value: value}
 	if r.isUserSet("engine."+key) || *value != defaultValue {
-		k.userValue = *value
+		s.userValue = *value
 	}
-	return k
+	return s
 }
 
 // applyDefault applies the server's choice unless the user set the key, and appends it to notes.
@@ -293,7 +293,7 @@ func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.S
 	// SGLang would refuse a page that does not divide its chunks, but stored configurations have such chunks.
 	unevenChunks := r.Engine.Backend == "sglang" && r.poolRole != metrics.DecodePool &&
 		explicit.MaxTokens > 0 && explicit.MaxTokens%max(1, chosen.BlockSize) != 0
-	if explicit.BlockSize == 0 && (r.countsPages() || unevenChunks) {
+	if explicit.BlockSize == 0 && (r.hasUserBlockCount() || unevenChunks) {
 		chosen.BlockSize = r.Engine.BlockSize
 	}
 	return chosen, err

@@ -14,13 +14,13 @@ import (
 
 // separatePools returns the settings that size SGLang's pools of windows and states.
 func separatePools(e *engine.Settings) capacity.Pools {
-	g := &e.SGLang
-	pools := capacity.Pools{WindowRatio: g.WindowRatio, StateRatio: g.StateRatio}
-	if g.NoWindowPool {
+	sglang := &e.SGLang
+	pools := capacity.Pools{WindowRatio: sglang.WindowRatio, StateRatio: sglang.StateRatio}
+	if sglang.NoWindowPool {
 		pools.WindowRatio = 0
 	}
-	if g.MaxStates != nil {
-		pools.States = max(1, *g.MaxStates/max(1, e.DPSize))
+	if sglang.MaxStates != nil {
+		pools.States = max(1, *sglang.MaxStates/max(1, e.DPSize))
 	}
 	return pools
 }
@@ -87,9 +87,9 @@ func (r *resolver) applyMaxTotalTokens() error {
 	return nil
 }
 
-// countsPages reports whether the user gives a cache of SGLang in blocks, but not their size. They then
+// hasUserBlockCount reports whether the user gives a cache of SGLang in blocks, but not their size. They then
 // keep the one token that they have without a GPU.
-func (r *resolver) countsPages() bool {
+func (r *resolver) hasUserBlockCount() bool {
 	return r.Engine.Backend == "sglang" &&
 		slices.ContainsFunc([]string{"engine.num_gpu_blocks", "cluster.cache.l1_blocks"}, r.isUserSet)
 }

@@ -25,31 +25,31 @@ func (d *Deployment) checkShards(refusals *refusalList) {
 	}
 
 	for i := range sharded.Model.Layers {
-		a, f := &sharded.Model.Layers[i].Attention, &sharded.Model.Layers[i].FFN
+		attn, ffn := &sharded.Model.Layers[i].Attention, &sharded.Model.Layers[i].FFN
 		switch {
-		case cutsGroup(f.ExpertWidth, layout.ExpertTP, d.expertGroupSize()):
+		case cutsGroup(ffn.ExpertWidth, layout.ExpertTP, d.expertGroupSize()):
 			refusals.add(BadShard,
 				"a shard of an expert is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
-				f.ExpertWidth,
+				ffn.ExpertWidth,
 				layout.ExpertTP,
 				d.expertGroupSize(),
 				advice.On("latency.expert_parallel_size",
 					"use expert parallelism (latency.expert_parallel_size=%d) or fewer GPUs",
 					layout.StageGPUs()))
-		case cutsGroup(d.storedWidth(f), layout.TP, d.denseGroupSize(f)):
+		case cutsGroup(d.storedWidth(ffn), layout.TP, d.denseGroupSize(ffn)):
 			refusals.add(BadShard, "a shard of an MLP is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
-				d.storedWidth(f), layout.TP, d.denseGroupSize(f),
+				d.storedWidth(ffn), layout.TP, d.denseGroupSize(ffn),
 				advice.On("engine.tensor_parallel_size", "choose another --tp"))
-		case a.Latent == nil &&
-			a.Linear == nil &&
-			a.KVHeads > 0 &&
-			a.KVHeads%layout.TP != 0 &&
-			layout.TP%a.KVHeads != 0:
+		case attn.Latent == nil &&
+			attn.Linear == nil &&
+			attn.KVHeads > 0 &&
+			attn.KVHeads%layout.TP != 0 &&
+			layout.TP%attn.KVHeads != 0:
 			refusals.add(BadShard, "%d KV heads can be neither split nor replicated over %d GPUs; %s",
-				a.KVHeads, layout.TP, advice.On("engine.tensor_parallel_size", "choose another --tp"))
-		case d.Engine.Backend == "sglang" && d.hasUnevenExperts(f): // FusedMoE
+				attn.KVHeads, layout.TP, advice.On("engine.tensor_parallel_size", "choose another --tp"))
+		case d.Engine.Backend == "sglang" && d.hasUnevenExperts(ffn): // FusedMoE
 			refusals.add(BadShard, "SGLang cannot divide %d experts evenly among %d EP ranks; %s",
-				f.Experts+d.redundantExperts(), layout.ExpertEP,
+				ffn.Experts+d.redundantExperts(), layout.ExpertEP,
 				advice.On("latency.expert_parallel_size", "choose another latency.expert_parallel_size"))
 		default:
 			continue
@@ -92,13 +92,13 @@ func (d *Deployment) expertGroupSize() int {
 // denseGroupSize is expertGroupSize for an MLP (vLLM's validate_fp8_block_shape, and create_weights of AWQ in both
 // engines). The few MLPs of an int4 model with experts are often not quantized, so they are not checked.
 func (d *Deployment) denseGroupSize(f *arch.FFN) int {
-	w := d.Sharded
-	switch format := w.Weights[arch.MLP]; {
+	sharded := d.Sharded
+	switch format := sharded.Weights[arch.MLP]; {
 	case format == precision.FP8Block:
 		return usualGroupSize
-	case format != precision.INT4 || w.Model.MoE():
+	case format != precision.INT4 || sharded.Model.MoE():
 		return 0
-	case w.Model.Bits[arch.MLP] > 0 || d.storedWidth(f)%usualGroupSize != 0: // its groups may be smaller
+	case sharded.Model.Bits[arch.MLP] > 0 || d.storedWidth(f)%usualGroupSize != 0: // its groups may be smaller
 		return minGroupSize
 	}
 	return usualGroupSize
@@ -107,9 +107,9 @@ func (d *Deployment) denseGroupSize(f *arch.FFN) int {
 // storedWidth returns the width of an MLP in the checkpoint. Qwen pads that of its 72B models before it
 // quantizes them to integers, so that they can be sharded.
 func (d *Deployment) storedWidth(f *arch.FFN) int {
-	if w := d.Sharded; strings.HasPrefix(w.Model.Type, "qwen2") &&
+	if sharded := d.Sharded; strings.HasPrefix(sharded.Model.Type, "qwen2") &&
 		f.Width == 29568 &&
-		w.Weights[arch.MLP] == precision.INT4 {
+		sharded.Weights[arch.MLP] == precision.INT4 {
 		return 29696
 	}
 	return f.Width

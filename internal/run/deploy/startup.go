@@ -106,14 +106,14 @@ func (d *Deployment) checkContext(refusals *refusalList) {
 
 // checkMemory reports whether the model fits, and refuses a cache that is stated larger than its room.
 func (d *Deployment) checkMemory(refusals *refusalList) (fits bool) {
-	m, e := d.Memory, &d.Engine
-	if m == nil {
+	memory, e := d.Memory, &d.Engine
+	if memory == nil {
 		return true
 	}
 
 	// gpu_memory_utilization does not limit an explicit size of the cache.
 	if explicitBytes := float64(e.KVCacheMemoryBytes); explicitBytes > 0 {
-		if room := m.Total - m.Weights - m.Runtime; explicitBytes > room {
+		if room := memory.Total - memory.Weights - memory.Runtime; explicitBytes > room {
 			refusals.add(NoMemory, "engine.kv_cache_memory_bytes is %.1f GB, but the weights leave %.1f",
 				explicitBytes/1e9, max(0, room)/1e9)
 			return false
@@ -127,9 +127,9 @@ func (d *Deployment) checkMemory(refusals *refusalList) (fits bool) {
 	}
 
 	// The slack is about how far the caches of real servers are from the estimate.
-	if slack := max(m.Blocks/20, int(estimateErrorBytes/m.BlockBytes)); e.NumGPUBlocks > m.Blocks+slack {
+	if slack := max(memory.Blocks/20, int(estimateErrorBytes/memory.BlockBytes)); e.NumGPUBlocks > memory.Blocks+slack {
 		refusals.add(NoMemory, "engine.num_gpu_blocks is %d, but %d fit; leave the key out to get that many",
-			e.NumGPUBlocks, m.Blocks)
+			e.NumGPUBlocks, memory.Blocks)
 	}
 	return true
 }

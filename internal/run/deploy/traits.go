@@ -17,15 +17,15 @@ type trait struct {
 	remedy      string // if no other GPU or layout helps
 }
 
-func serverTrait(text string, holds func(*Deployment) bool) trait {
-	return trait{text: text, appliesTo: holds}
+func serverTrait(text string, appliesTo func(*Deployment) bool) trait {
+	return trait{text: text, appliesTo: appliesTo}
 }
 
-func pairTrait(text string, holds func(prefill, decode *Deployment) bool) trait {
+func pairTrait(text string, appliesTo func(prefill, decode *Deployment) bool) trait {
 	return trait{
 		text:        text,
 		isPairTrait: true,
-		appliesTo:   func(d *Deployment) bool { return holds(d.prefillPeer, d) },
+		appliesTo:   func(d *Deployment) bool { return appliesTo(d.prefillPeer, d) },
 	}
 }
 

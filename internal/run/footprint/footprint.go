@@ -103,21 +103,21 @@ func (q Question) checkpointSize() *study.ModelSize {
 	return size
 }
 
-func describeSize(s *study.ModelSize) string {
+func describeSize(size *study.ModelSize) string {
 	var quantized, speeds []string
-	for _, format := range slices.Sorted(maps.Keys(s.Quantized)) {
-		quantized = append(quantized, human.GB(s.Quantized[format])+" in "+format)
+	for _, format := range slices.Sorted(maps.Keys(size.Quantized)) {
+		quantized = append(quantized, human.GB(size.Quantized[format])+" in "+format)
 	}
-	for _, gpu := range slices.Sorted(maps.Keys(s.Speeds)) {
-		speeds = append(speeds, human.Count(s.Speeds[gpu])+" tok/s on "+gpu)
+	for _, gpu := range slices.Sorted(maps.Keys(size.Speeds)) {
+		speeds = append(speeds, human.Count(size.Speeds[gpu])+" tok/s on "+gpu)
 	}
 
-	text := s.Model + " has " + human.Join(" in ", human.GB(s.Weights)+" of weights", s.GGUF)
+	text := size.Model + " has " + human.Join(" in ", human.GB(size.Weights)+" of weights", size.GGUF)
 	if quantized != nil {
 		text += " (" + strings.Join(quantized, ", ") + ")"
 	}
-	cache := human.Join(" in ", human.GB(s.Cache)+" of KV cache", s.CacheType)
-	text += fmt.Sprintf(", and needs %s for a request of %s", cache, human.Counted(s.Context, "token"))
+	cache := human.Join(" in ", human.GB(size.Cache)+" of KV cache", size.CacheType)
+	text += fmt.Sprintf(", and needs %s for a request of %s", cache, human.Counted(size.Context, "token"))
 	if speeds != nil {
 		text += "; with all layers in GPU memory, one short request gets about " + strings.Join(speeds, " and ")
 	}

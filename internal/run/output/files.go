@@ -50,43 +50,43 @@ type Files struct {
 	line       []byte // buffer for a line of the orders file
 }
 
-// Open starts the configured files in d, or none if d is nil.
-func Open(d *rundir.Draft, s Setup) (*Files, error) {
-	f := &Files{setup: s, draft: d}
-	if d == nil {
+// Open starts the configured files in draft, or none if draft is nil.
+func Open(draft *rundir.Draft, s Setup) (*Files, error) {
+	f := &Files{setup: s, draft: draft}
+	if draft == nil {
 		return f, nil
 	}
 
 	var errs [9]error
 	if s.PerRequest {
-		f.requests, errs[0] = d.Requests(s.Routing)
+		f.requests, errs[0] = draft.Requests(s.Routing)
 	}
 	if s.Samples {
-		f.samples, errs[1] = d.Samples(s.Routing.Buckets)
+		f.samples, errs[1] = draft.Samples(s.Routing.Buckets)
 	}
 	if s.Tokens {
-		f.tokens, errs[2] = d.Tokens()
+		f.tokens, errs[2] = draft.Tokens()
 	}
 	if s.Settings.Trace {
-		f.trace, errs[3] = newTraceWriter(&s.Arrival, s.Trace, d)
+		f.trace, errs[3] = newTraceWriter(&s.Arrival, s.Trace, draft)
 	}
 	if s.Passes {
-		f.passes, errs[4] = newPassFile(d)
+		f.passes, errs[4] = newPassFile(draft)
 	}
 
 	// By default, the routing log is written unless there is only one bucket, with round robin.
 	if onlyRoundRobin := slices.Equal(s.Routing.LocalPolicies, []string{"round_robin"}); s.RoutingLog.Is(!onlyRoundRobin) {
-		f.routingLog, errs[5] = rundir.NewLines(d, rundir.RoutingFile, func(text []byte, d *routing.Decision) []byte {
+		f.routingLog, errs[5] = rundir.NewLines(draft, rundir.RoutingFile, func(text []byte, d *routing.Decision) []byte {
 			return append(d.AppendJSON(text), '\n')
 		})
 	}
 
 	if s.Parquet { // after the CSV files
-		errs[6] = d.Derive(parquet.Name(rundir.RequestsFile), rundir.RequestsFile, parquet.FromCSV)
-		errs[7] = d.Derive(parquet.Name(rundir.SamplesFile), rundir.SamplesFile, parquet.FromCSV)
+		errs[6] = draft.Derive(parquet.Name(rundir.RequestsFile), rundir.RequestsFile, parquet.FromCSV)
+		errs[7] = draft.Derive(parquet.Name(rundir.SamplesFile), rundir.SamplesFile, parquet.FromCSV)
 	}
 	if s.Timeline {
-		f.timeline, errs[8] = newTimeline(&s, d)
+		f.timeline, errs[8] = newTimeline(&s, draft)
 	}
 	return f, errors.Join(errs[:]...)
 }

@@ -26,20 +26,20 @@ func newPassFile(d *rundir.Draft) (*passFile, error) {
 }
 
 func (f *passFile) newObserver() *passLines {
-	w := &passLines{}
-	f.instances = append(f.instances, w)
-	return w
+	lines := &passLines{}
+	f.instances = append(f.instances, lines)
+	return lines
 }
 
 func (f *passFile) flush() error {
-	for _, w := range f.instances {
-		if len(w.text) == 0 {
+	for _, lines := range f.instances {
+		if len(lines.text) == 0 {
 			continue
 		}
-		if _, err := f.file.Write(w.text); err != nil {
+		if _, err := f.file.Write(lines.text); err != nil {
 			return err
 		}
-		w.text = w.text[:0]
+		lines.text = lines.text[:0]
 	}
 	return nil
 }
@@ -53,18 +53,18 @@ type passLines struct {
 
 // Passes appends a pass in the format of a server's pass log. Simulated scheduling and forcing take no
 // time.
-func (w *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs float64, ends []float64) {
+func (l *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs float64, ends []float64) {
 	appendField := func(name string, v int64) {
-		w.text = append(w.text, name...)
-		w.text = strconv.AppendInt(w.text, v, 10)
+		l.text = append(l.text, name...)
+		l.text = strconv.AppendInt(l.text, v, 10)
 	}
 
 	appendField(`{"bucket":`, int64(in.Bucket()))
 	appendField(`,"instance":`, int64(in.ID()))
-	appendField(`,"step":`, int64(w.step))
+	appendField(`,"step":`, int64(l.step))
 	decision := in.Decision()
 	if in.Pool() != metrics.Aggregated {
-		w.text = strconv.AppendQuote(append(w.text, `,"pool":`...), in.Pool().String())
+		l.text = strconv.AppendQuote(append(l.text, `,"pool":`...), in.Pool().String())
 	}
 
 	appendField(`,"t_sched_ns":`, int64(math.Round(decision.AtMs*1e6)))
@@ -72,11 +72,11 @@ func (w *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs flo
 	appendField(`,"t_start_ns":`, int64(math.Round(startMs*1e6)))
 	appendField(`,"t_end_ns":`, int64(math.Round(ends[0]*1e6)))
 
-	w.text = append(w.text, `,"prefill":[`...)
+	l.text = append(l.text, `,"prefill":[`...)
 	if pass.PrefillSeqs > 0 {
-		w.appendPrefillChunks(in, pass, decision.Rank)
+		l.appendPrefillChunks(in, pass, decision.Rank)
 	}
-	w.text = append(w.text, ']')
+	l.text = append(l.text, ']')
 
 	appendField(`,"decode_reqs":`, pass.DecodeSeqs)
 	appendField(`,"decode_ctx_sum":`, pass.DecodeContext)
@@ -84,27 +84,27 @@ func (w *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs flo
 	appendField(`,"running":`, int64(decision.Load.Running))
 	appendField(`,"waiting":`, int64(decision.Load.Waiting))
 	appendField(`,"preempted":`, int64(decision.Preempted))
-	w.text = append(w.text, `,"kv_usage":`...)
-	w.text = strconv.AppendFloat(w.text,
+	l.text = append(l.text, `,"kv_usage":`...)
+	l.text = strconv.AppendFloat(l.text,
 		float64(decision.Load.BlocksUsed)/float64(max(1, decision.Load.BlocksTotal)), 'g', -1, 64)
-	w.text = append(w.text, ",\"force_ns\":0}\n"...)
-	w.step++
+	l.text = append(l.text, ",\"force_ns\":0}\n"...)
+	l.step++
 }
 
 // appendPrefillChunks appends a pass's prefill chunks as [new tokens, preceding tokens]. The engine lists a
 // one-token chunk like a decode, so those chunks are inferred from the totals.
-func (w *passLines) appendPrefillChunks(in *cluster.Instance, p *latency.Pass, rank int32) {
-	seqsLeft, precedingLeft := p.PrefillSeqs, p.PrefillBefore
+func (l *passLines) appendPrefillChunks(in *cluster.Instance, pass *latency.Pass, rank int32) {
+	seqsLeft, precedingLeft := pass.PrefillSeqs, pass.PrefillBefore
 	appendChunk := func(newTokens, precedingTokens int64) {
-		if w.text[len(w.text)-1] == ']' {
-			w.text = append(w.text, ',')
+		if l.text[len(l.text)-1] == ']' {
+			l.text = append(l.text, ',')
 		}
-		w.text = append(strconv.AppendInt(append(w.text, '['), newTokens, 10), ',')
-		w.text = append(strconv.AppendInt(w.text, precedingTokens, 10), ']')
+		l.text = append(strconv.AppendInt(append(l.text, '['), newTokens, 10), ',')
+		l.text = append(strconv.AppendInt(l.text, precedingTokens, 10), ']')
 	}
 
-	w.shares = in.Shares(w.shares[:0])
-	for _, s := range w.shares {
+	l.shares = in.Shares(l.shares[:0])
+	for _, s := range l.shares {
 		if s.Rank == rank && s.New > 1 && s.New != 1+s.Drafts && seqsLeft > 0 {
 			appendChunk(int64(s.New), int64(s.Before))
 			seqsLeft--

@@ -25,26 +25,26 @@ type runTimeline struct {
 	tracks    []*passTrack
 }
 
-func newTimeline(s *Setup, d *rundir.Draft) (t *runTimeline, err error) {
+func newTimeline(setup *Setup, draft *rundir.Draft) (t *runTimeline, err error) {
 	t = &runTimeline{
-		buckets:   s.Routing.Buckets,
-		speedup:   s.Arrival.Speedup,
+		buckets:   setup.Routing.Buckets,
+		speedup:   setup.Arrival.Speedup,
 		callsByID: map[string]timeline.Observed{},
 	}
-	window := *cmp.Or(s.TimelineWindow, new(""))
+	window := *cmp.Or(setup.TimelineWindow, new(""))
 	t.window, err = timeline.ParseWindow(window)
 	if err != nil {
 		return nil, &setting.Error{Field: "output.timeline_window", Value: window, Want: timeline.WindowForm}
 	}
 
-	file, err := d.File(rundir.TimelineFile)
+	file, err := draft.File(rundir.TimelineFile)
 	if err != nil {
 		return nil, err
 	}
 	t.Writer = timeline.New(file, t.window)
 
-	if s.Trace != nil && !s.Trace.Report().Independent {
-		t.tasks = s.Played
+	if setup.Trace != nil && !setup.Trace.Report().Independent {
+		t.tasks = setup.Played
 	}
 	return t, nil
 }

@@ -33,26 +33,26 @@ type callTimes struct {
 const traceFile = "trace.jsonl"
 
 func newTraceWriter(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*traceWriter, error) {
-	r := &traceWriter{
+	w := &traceWriter{
 		input:       t,
 		speedup:     1,
 		originMs:    math.NaN(),
 		timesByCall: map[uint64]callTimes{},
 	}
 	if a.Mode == workload.ModeTrace {
-		r.speedup, r.originMs = a.Speedup, 0
+		w.speedup, w.originMs = a.Speedup, 0
 		if a.Origin == workload.OriginFirst {
-			r.originMs = t.Report().FirstMs
+			w.originMs = t.Report().FirstMs
 		}
 	}
 
 	out, err := d.File(traceFile)
-	r.out = out
-	return r, err
+	w.out = out
+	return w, err
 }
 
 // observe records a finished call.
-func (r *traceWriter) observe(row *metrics.Row) {
+func (w *traceWriter) observe(row *metrics.Row) {
 	times := callTimes{arrivalMs: row.ArrivalMs, firstTokenMs: row.FirstMs, endMs: row.EndMs}
 	if row.Bursts != nil {
 		times.acceptedTokens = row.Bursts.Sizes
@@ -63,51 +63,51 @@ func (r *traceWriter) observe(row *metrics.Row) {
 	if row.OutputTokens == 0 {
 		times.firstTokenMs = math.NaN()
 	}
-	r.timesByCall[token.Identity(row.Request)] = times
+	w.timesByCall[token.Identity(row.Request)] = times
 }
 
 // write rereads the trace and writes each task that offered a call or has no calls.
-func (r *traceWriter) write() error {
-	w, err := trace.NewWriter(r.out, r.input.Header())
+func (w *traceWriter) write() error {
+	encoder, err := trace.NewWriter(w.out, w.input.Header())
 	if err != nil {
 		return err
 	}
 
 	// In a closed loop, a task is released when it takes a slot, and that time must be estimated.
 	var starts []float64
-	if math.IsNaN(r.originMs) {
-		starts, err = r.estimateStarts()
+	if math.IsNaN(w.originMs) {
+		starts, err = w.estimateStarts()
 		if err != nil {
 			return err
 		}
 	}
 
 	i := -1
-	err = trace.Each(r.input, func(t *trace.Task) error {
+	err = trace.Each(w.input, func(t *trace.Task) error {
 		i++
-		if t.Calls() > 0 && math.IsInf(r.inferReleaseMs(t), 1) {
+		if t.Calls() > 0 && math.IsInf(w.inferReleaseMs(t), 1) {
 			return nil
 		}
 
 		if starts != nil {
 			t.ReleaseMs = starts[i]
 		} else {
-			t.ReleaseMs = (t.ReleaseMs - r.originMs) / r.speedup // as the driver computes it
+			t.ReleaseMs = (t.ReleaseMs - w.originMs) / w.speedup // as the driver computes it
 		}
-		r.retime(t)
-		return w.Write(t)
+		w.retime(t)
+		return encoder.Write(t)
 	})
-	return errors.Join(err, w.Close())
+	return errors.Join(err, encoder.Close())
 }
 
 // estimateStarts estimates when each task of a closed loop took its slot: no later than its own calls and,
 // because slots are taken in trace order, those of later tasks. The written tasks thus keep their
 // order.
-func (r *traceWriter) estimateStarts() ([]float64, error) {
+func (w *traceWriter) estimateStarts() ([]float64, error) {
 	var starts []float64
 	lastMs := 0.0
-	err := trace.Each(r.input, func(t *trace.Task) error {
-		firstMs := r.inferReleaseMs(t)
+	err := trace.Each(w.input, func(t *trace.Task) error {
+		firstMs := w.inferReleaseMs(t)
 		if !math.IsInf(firstMs, 1) {
 			lastMs = max(lastMs, firstMs)
 		}
@@ -123,42 +123,42 @@ func (r *traceWriter) estimateStarts() ([]float64, error) {
 }
 
 // inferReleaseMs infers a task's release from its calls in the run. It returns +Inf if none was offered.
-func (r *traceWriter) inferReleaseMs(t *trace.Task) float64 {
+func (w *traceWriter) inferReleaseMs(t *trace.Task) float64 {
 	first := math.Inf(1)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		if m, ok := r.timesByCall[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
-			first = min(first, m.arrivalMs-n.NotBeforeMs)
+		if times, ok := w.timesByCall[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
+			first = min(first, times.arrivalMs-n.NotBeforeMs)
 		}
 	}
 	return first
 }
 
 // retime replaces a task's recorded times with the simulated ones.
-func (r *traceWriter) retime(t *trace.Task) {
+func (w *traceWriter) retime(t *trace.Task) {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		r.scaleDelays(n)
+		w.scaleDelays(n)
 		n.Details = withRecorded(n.Details, nil)
-		if m, ok := r.timesByCall[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
+		if times, ok := w.timesByCall[token.Identity(n.ID)]; ok && n.Kind == trace.LLM {
 			n.Details = withRecorded(n.Details, &trace.Recorded{
-				StartMs:      m.arrivalMs,
-				FirstTokenMs: m.firstTokenMs,
-				EndMs:        m.endMs,
+				StartMs:      times.arrivalMs,
+				FirstTokenMs: times.firstTokenMs,
+				EndMs:        times.endMs,
 			})
-			if m.acceptedTokens != nil {
-				n.Details.Accepted = m.acceptedTokens
+			if times.acceptedTokens != nil {
+				n.Details.Accepted = times.acceptedTokens
 			}
 		}
 	}
 }
 
 // scaleDelays applies the speedup to a node's delays.
-func (r *traceWriter) scaleDelays(n *trace.Node) {
-	n.NotBeforeMs /= r.speedup
-	n.DurationMs /= r.speedup
+func (w *traceWriter) scaleDelays(n *trace.Node) {
+	n.NotBeforeMs /= w.speedup
+	n.DurationMs /= w.speedup
 	for i := range n.After {
-		n.After[i].DelayMs /= r.speedup
+		n.After[i].DelayMs /= w.speedup
 	}
 }
 

@@ -45,34 +45,34 @@ func (p *Process) GlobalRouter() routing.GlobalRouter {
 }
 
 // Needs implements [routing.GlobalRouter].
-func (g *bucketRouter) Needs() routing.Needs {
-	return g.process.program.Needs() & (routing.Views | routing.Prefixes | routing.Prices)
+func (b *bucketRouter) Needs() routing.Needs {
+	return b.process.program.Needs() & (routing.Views | routing.Prefixes | routing.Prices)
 }
 
 // RouteBucket implements [routing.GlobalRouter].
-func (g *bucketRouter) RouteBucket(r *routing.Request, buckets []routing.BucketView) (routing.BucketChoice, error) {
-	g.message.Request, g.message.Buckets = requestOf(r), g.message.Buckets[:0]
+func (b *bucketRouter) RouteBucket(r *routing.Request, buckets []routing.BucketView) (routing.BucketChoice, error) {
+	b.message.Request, b.message.Buckets = requestOf(r), b.message.Buckets[:0]
 	for _, v := range buckets {
-		g.message.Buckets = append(g.message.Buckets, g.stateOf(v))
+		b.message.Buckets = append(b.message.Buckets, b.stateOf(v))
 	}
 
-	c, err := g.decide(r.Decision)
+	c, err := b.decide(r.Decision)
 	if err != nil {
 		return c, fmt.Errorf("routing %s: %w", r.ID, err)
 	}
 	return c, nil
 }
 
-func (g *bucketRouter) stateOf(v routing.BucketView) bucketState {
-	bucket, counts := v.Bucket(), v.Counts()
-	b := bucketState{
+func (b *bucketRouter) stateOf(view routing.BucketView) bucketState {
+	bucket, counts := view.Bucket(), view.Counts()
+	state := bucketState{
 		ID:          bucket.ID,
 		Name:        bucket.Name,
 		Min:         bucket.Min,
 		Max:         bucket.Max,
 		MaxSeqs:     bucket.MaxSeqs,
 		BlockSize:   bucket.BlockSize,
-		AgeMs:       v.AgeMs(),
+		AgeMs:       view.AgeMs(),
 		Instances:   counts.Instances,
 		Waiting:     counts.QueueSum,
 		MostWaiting: counts.QueueMax,
@@ -80,34 +80,34 @@ func (g *bucketRouter) stateOf(v routing.BucketView) bucketState {
 		BlocksUsed:  counts.BlocksUsed,
 		BlocksTotal: counts.BlocksTotal,
 	}
-	if g.process.program.declaresNeed("prefixes") {
-		b.Predicted = new(v.Predicted())
+	if b.process.program.declaresNeed("prefixes") {
+		state.Predicted = new(view.Predicted())
 	}
-	if g.process.program.declaresNeed("prices") {
-		b.DrainMs = new(numberOrNil(v.DrainMs()))
+	if b.process.program.declaresNeed("prices") {
+		state.DrainMs = new(numberOrNil(view.DrainMs()))
 	}
-	return b
+	return state
 }
 
-func (g *bucketRouter) decide(d *routing.Decision) (c routing.BucketChoice, err error) {
+func (b *bucketRouter) decide(decision *routing.Decision) (c routing.BucketChoice, err error) {
 	var answer struct {
-		verdict
+		explanation
 		Bucket *int `json:"bucket"`
 	}
-	if err := g.process.call(&g.message, &answer); err != nil {
+	if err := b.process.call(&b.message, &answer); err != nil {
 		return c, err
 	}
 
-	switch n := len(g.message.Buckets); {
+	switch n := len(b.message.Buckets); {
 	case answer.Bucket == nil:
 		err = usererr.New("chose no bucket").Remedy(`Set "bucket" to an id from 0 to %d.`, n-1)
 	case *answer.Bucket < 0 || *answer.Bucket >= n:
 		err = usererr.New("chose bucket %d, but the ids go from 0 to %d", *answer.Bucket, n-1)
 	default:
-		err = answer.logScores(n, func(i int, score float64) { d.ScoreBucket(int32(i), score) })
+		err = answer.logScores(n, func(i int, score float64) { decision.ScoreBucket(int32(i), score) })
 	}
 	if err != nil {
-		return c, g.process.fail(err)
+		return c, b.process.fail(err)
 	}
 	return routing.BucketChoice{
 		Bucket: int32(*answer.Bucket),

@@ -50,7 +50,7 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 	defer stdout.Close()
 
 	ctx, kill := context.WithCancel(ctx)
-	c := &connection{
+	conn := &connection{
 		timeout:  p.timeout,
 		input:    input,
 		output:   output,
@@ -63,7 +63,7 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 	cmd := shell.Command(ctx, p.command)
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
-	cmd.Stderr = cmp.Or[io.Writer](log, &c.stderrTail)
+	cmd.Stderr = cmp.Or[io.Writer](log, &conn.stderrTail)
 	cmd.WaitDelay = time.Second
 	cmd.Env = append([]string{"PYTHONHASHSEED=0"}, os.Environ()...) // or Python would order sets of strings anew in each run
 
@@ -73,17 +73,17 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 		stop, err = shell.Start(cmd)
 	}
 	if err != nil {
-		c.release()
+		conn.release()
 		return nil, fmt.Errorf("the policy program did not start: %w", err)
 	}
 
 	go func() {
-		c.exitErr = cmd.Wait()
+		conn.exitErr = cmd.Wait()
 		_ = cmd.Cancel() // ends the children that it has left
 		stop()
-		close(c.exited)
+		close(conn.exited)
 	}()
-	return c, nil
+	return conn, nil
 }
 
 // call sends a message and decodes the answer. An error continues the words "the policy program".

@@ -48,76 +48,76 @@ func newEventLog(pool string) *eventLog {
 }
 
 // addRequest remembers a request until its end.
-func (g *eventLog) addRequest(r *routing.Request) {
-	if g == nil {
+func (l *eventLog) addRequest(r *routing.Request) {
+	if l == nil {
 		return
 	}
 
-	task := g.tasks[r.Task]
-	if _, isKnown := g.requestsByRow[r.Row]; !isKnown {
+	task := l.tasks[r.Task]
+	if _, isKnown := l.requestsByRow[r.Row]; !isKnown {
 		task.numRequests++
 	}
 	task.lastCallArrived = task.lastCallArrived || r.LastOfTask
-	g.tasks[r.Task] = task
-	g.requestsByRow[r.Row] = requestOf(r)
+	l.tasks[r.Task] = task
+	l.requestsByRow[r.Row] = requestOf(r)
 }
 
 // add logs a notice. If atMs is NaN, the event gets the time of the message that carries it.
-func (g *eventLog) add(n routing.Notice, atMs float64) {
-	if g == nil {
+func (l *eventLog) add(notice routing.Notice, atMs float64) {
+	if l == nil {
 		return
 	}
-	r, open := g.requestsByRow[n.Row]
-	if !open {
+	req, isKnown := l.requestsByRow[notice.Row]
+	if !isKnown {
 		return
 	}
 
-	e := requestEvent{
+	event := requestEvent{
 		Kind:         "first_token",
-		Row:          n.Row,
-		Instance:     nilIfNegative(n.Target),
+		Row:          notice.Row,
+		Instance:     nilIfNegative(notice.Target),
 		TimeMs:       atMs,
-		Pool:         g.pool,
-		Task:         r.Task,
-		Session:      r.Session,
-		Class:        r.Class,
-		InputTokens:  r.InputTokens,
-		CachedTokens: nilIfNegative(n.CachedTokens),
-		OutputTokens: n.OutputTokens,
+		Pool:         l.pool,
+		Task:         req.Task,
+		Session:      req.Session,
+		Class:        req.Class,
+		InputTokens:  req.InputTokens,
+		CachedTokens: nilIfNegative(notice.CachedTokens),
+		OutputTokens: notice.OutputTokens,
 	}
-	if n.Kind != engine.First {
-		e.Kind = "end"
-		e.TaskDone = g.endRequest(r)
+	if notice.Kind != engine.First {
+		event.Kind = "end"
+		event.TaskDone = l.endRequest(req)
 	}
-	g.unsent = append(g.unsent, e)
+	l.unsent = append(l.unsent, event)
 }
 
 // endRequest forgets a request, and reports whether its task is done.
-func (g *eventLog) endRequest(r request) bool {
-	delete(g.requestsByRow, r.Row)
-	task := g.tasks[r.Task]
+func (l *eventLog) endRequest(r request) bool {
+	delete(l.requestsByRow, r.Row)
+	task := l.tasks[r.Task]
 	task.numRequests--
 	if task.numRequests > 0 {
-		g.tasks[r.Task] = task
+		l.tasks[r.Task] = task
 		return false
 	}
-	delete(g.tasks, r.Task)
+	delete(l.tasks, r.Task)
 	return task.lastCallArrived
 }
 
 // takeUnsent returns the events for a message. They are valid until the next is added.
-func (g *eventLog) takeUnsent(nowMs float64) []requestEvent {
-	if g == nil {
+func (l *eventLog) takeUnsent(nowMs float64) []requestEvent {
+	if l == nil {
 		return nil
 	}
 
-	events := g.unsent
+	events := l.unsent
 	for i := range events {
 		if math.IsNaN(events[i].TimeMs) {
 			events[i].TimeMs = nowMs
 		}
 	}
-	g.unsent = events[:0]
+	l.unsent = events[:0]
 	return events
 }
 

@@ -45,8 +45,8 @@ type holdingPlacement struct {
 	nowMs         float64 // of the last message
 }
 
-func newHoldingPlacement(l *placement) *holdingPlacement {
-	return &holdingPlacement{placement: l, heldByRow: map[int32]*routing.Decision{}, nextReleaseMs: math.Inf(1)}
+func newHoldingPlacement(base *placement) *holdingPlacement {
+	return &holdingPlacement{placement: base, heldByRow: map[int32]*routing.Decision{}, nextReleaseMs: math.Inf(1)}
 }
 
 // Place implements [routing.Placement].
@@ -180,10 +180,10 @@ func (w *Watchdog) Check(stalled int, nowMs float64) error {
 	if stalled == 0 || nowMs-w.sinceMs <= patienceMs {
 		return nil
 	}
-	return errStalled(stalled)
+	return stalledError(stalled)
 }
 
-func errStalled(numHeld int) error {
+func stalledError(numHeld int) error {
 	return usererr.New(
 		"the run is at a dead end: the router holds %s, and has been woken for a minute without releasing any",
 		human.Plural(numHeld, "request")).

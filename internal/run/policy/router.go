@@ -62,20 +62,20 @@ type kvUsage struct {
 	BlocksTotal  int `json:"blocks_total"`
 }
 
-// verdict is what the answers of both routers have beside the choice.
-type verdict struct {
+// explanation is what the answers of both routers have beside the choice.
+type explanation struct {
 	Reason string     `json:"reason"`
 	Scores []*float64 `json:"scores"` // by candidate
 }
 
 // logScores checks that there is a score for each of n candidates, if there are any, and logs them.
-func (v *verdict) logScores(n int, log func(candidate int, score float64)) error {
-	if v.Scores != nil && len(v.Scores) != n {
+func (e *explanation) logScores(n int, log func(candidate int, score float64)) error {
+	if e.Scores != nil && len(e.Scores) != n {
 		return usererr.New("gave %s for %s",
-			human.Plural(len(v.Scores), "score"), human.Plural(n, "candidate")).
+			human.Plural(len(e.Scores), "score"), human.Plural(n, "candidate")).
 			Remedy("Give one score for each candidate, or remove the scores.")
 	}
-	for i, score := range v.Scores {
+	for i, score := range e.Scores {
 		if score != nil {
 			log(i, *score)
 		}
@@ -85,7 +85,7 @@ func (v *verdict) logScores(n int, log func(candidate int, score float64)) error
 
 // choice says where and how a request is sent.
 type choice struct {
-	verdict
+	explanation
 	Instance *int    `json:"instance"`
 	DelayMs  float64 `json:"delay_ms"`
 	Priority *int64  `json:"priority"`
@@ -125,37 +125,37 @@ type placement struct {
 
 // Placement returns the local router of a pool. It is a [routing.Scheduler] if the program may hold requests.
 func (p *Process) Placement(pool Pool) routing.Placement {
-	l := &placement{process: p, pool: pool, message: routeMessage{Type: "route"}}
-	l.Placement = routing.Immediate(l, p.program.Needs())
-	l.message.Request.Pool = pool.Name
+	router := &placement{process: p, pool: pool, message: routeMessage{Type: "route"}}
+	router.Placement = routing.Immediate(router, p.program.Needs())
+	router.message.Request.Pool = pool.Name
 	if p.program.Needs()&routing.Ends != 0 {
-		l.events = newEventLog(pool.Name)
+		router.events = newEventLog(pool.Name)
 	}
 	if p.program.declaresNeed("hold") {
-		return newHoldingPlacement(l)
+		return newHoldingPlacement(router)
 	}
-	return l
+	return router
 }
 
 // Tell implements [routing.Placement]. The program learns of the event with its next message.
-func (l *placement) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
-	l.events.add(n, nowMs)
+func (p *placement) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
+	p.events.add(n, nowMs)
 	return released
 }
 
 // RouteInstance implements [routing.LocalRouter].
-func (l *placement) RouteInstance(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, error) {
-	c, _, err := l.route(r, v, nowMs)
+func (p *placement) RouteInstance(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, error) {
+	c, _, err := p.route(r, v, nowMs)
 	return c, err
 }
 
 // route asks the program what to do with a request.
-func (l *placement) route(r *routing.Request, v routing.View, nowMs float64) (c routing.Choice, held bool, err error) {
-	l.fillMessage(r, v, nowMs)
-	l.events.addRequest(r)
-	answer, err := l.decide(r, v)
+func (p *placement) route(r *routing.Request, v routing.View, nowMs float64) (c routing.Choice, held bool, err error) {
+	p.fillMessage(r, v, nowMs)
+	p.events.addRequest(r)
+	answer, err := p.decide(r, v)
 	if err == nil {
-		c, err = l.applyAnswer(answer, r)
+		c, err = p.applyAnswer(answer, r)
 	}
 	if err != nil {
 		return c, false, fmt.Errorf("routing %s: %w", r.ID, err)
@@ -164,28 +164,28 @@ func (l *placement) route(r *routing.Request, v routing.View, nowMs float64) (c 
 }
 
 // applyAnswer checks an answer to a [routeMessage], and ends the program if it is invalid.
-func (l *placement) applyAnswer(answer *routeAnswer, r *routing.Request) (c routing.Choice, err error) {
+func (p *placement) applyAnswer(answer *routeAnswer, r *routing.Request) (c routing.Choice, err error) {
 	switch {
 	case !answer.Hold:
-		c, err = l.acceptChoice(&answer.choice, r.Row, r.Decision)
-	case !l.process.program.declaresNeed("hold"):
+		c, err = p.acceptChoice(&answer.choice, r.Row, r.Decision)
+	case !p.process.program.declaresNeed("hold"):
 		err = errors.New(`held the request, but has not declared the need "hold"`)
 	case answer.Instance != nil || answer.Priority != nil || answer.DelayMs != 0:
 		err = usererr.New("held the request and gave an instance, a priority or a delay").
 			Remedy("Give those when the program releases the request.")
 	}
 	if err != nil {
-		return c, l.process.fail(err)
+		return c, p.process.fail(err)
 	}
 	return c, nil
 }
 
-func (l *placement) fillMessage(r *routing.Request, v routing.View, nowMs float64) {
-	m, program := &l.message, l.process.program
+func (p *placement) fillMessage(r *routing.Request, v routing.View, nowMs float64) {
+	m, program := &p.message, p.process.program
 	m.Request.request = requestOf(r)
 	m.Request.TimeMs = nowMs
 	m.Request.BlockSize = v.BlockSize()
-	m.Request.Events = l.events.takeUnsent(nowMs)
+	m.Request.Events = p.events.takeUnsent(nowMs)
 
 	var prefix, overlap []int32
 	if program.declaresNeed("prefixes") {
@@ -194,65 +194,65 @@ func (l *placement) fillMessage(r *routing.Request, v routing.View, nowMs float6
 	if o, ok := v.(routing.Overlapping); ok && program.declaresNeed("overlap") {
 		overlap = o.Overlap()
 	}
-	l.fillCandidates(v, prefix, overlap)
+	p.fillCandidates(v, prefix, overlap)
 }
 
 // fillCandidates lists the candidates in the message. prefix and overlap are by target, or nil.
-func (l *placement) fillCandidates(v routing.View, prefix, overlap []int32) {
-	m, program := &l.message, l.process.program
-	m.Instances = m.Instances[:0]
+func (p *placement) fillCandidates(view routing.View, prefix, overlap []int32) {
+	message, program := &p.message, p.process.program
+	message.Instances = message.Instances[:0]
 
-	for i := range routing.Candidates(v) {
-		load := v.Load(i)
-		in := instanceState{ID: i, Waiting: load.Waiting, Running: load.Running, PrefillTokens: load.PrefillTokens}
-		if !l.pool.Outside {
-			in.kvUsage = &kvUsage{load.BlocksUsed, load.BlocksCached, load.BlocksTotal}
+	for i := range routing.Candidates(view) {
+		load := view.Load(i)
+		state := instanceState{ID: i, Waiting: load.Waiting, Running: load.Running, PrefillTokens: load.PrefillTokens}
+		if !p.pool.Outside {
+			state.kvUsage = &kvUsage{load.BlocksUsed, load.BlocksCached, load.BlocksTotal}
 		}
 		if prefix != nil {
-			in.Prefix = &prefix[i]
+			state.Prefix = &prefix[i]
 		}
 		if overlap != nil {
-			in.Overlap = &overlap[i]
+			state.Overlap = &overlap[i]
 		}
 		if program.declaresNeed("gauges") {
-			in.ReportedWaiting = new(routing.Reported(v, i).Waiting)
+			state.ReportedWaiting = new(routing.Reported(view, i).Waiting)
 		}
-		m.Instances = append(m.Instances, in)
+		message.Instances = append(message.Instances, state)
 	}
 }
 
 // decide sends the message and answers the program's questions until it decides.
-func (l *placement) decide(r *routing.Request, v routing.View) (*routeAnswer, error) {
-	var message any = &l.message
+func (p *placement) decide(r *routing.Request, v routing.View) (*routeAnswer, error) {
+	var message any = &p.message
 	for range maxQuestions {
 		var answer routeAnswer
-		if err := l.process.call(message, &answer); err != nil {
+		if err := p.process.call(message, &answer); err != nil {
 			return nil, err
 		}
 		if answer.Ask == "" {
 			return &answer, nil
 		}
 
-		value, err := l.answerQuestion(answer.Ask, answer.Of, r, v)
+		value, err := p.answerQuestion(answer.Ask, answer.Of, r, v)
 		if err != nil {
-			return nil, l.process.fail(err)
+			return nil, p.process.fail(err)
 		}
 		message = map[string]any{"type": "value", "value": value}
 	}
-	return nil, l.process.fail(fmt.Errorf("asked %d questions without a choice", maxQuestions))
+	return nil, p.process.fail(fmt.Errorf("asked %d questions without a choice", maxQuestions))
 }
 
 // acceptChoice checks a choice, and logs its scores and its priority in d, which may be nil.
-func (l *placement) acceptChoice(answer *choice, row int32, d *routing.Decision) (c routing.Choice, err error) {
+func (p *placement) acceptChoice(answer *choice, row int32, d *routing.Decision) (c routing.Choice, err error) {
 	switch {
 	case answer.Instance == nil:
-		return c, usererr.New("chose no instance").Remedy(`Set "instance" to %s.`, l.describeCandidates())
-	case !l.isCandidate(int64(*answer.Instance)):
-		return c, usererr.New("chose instance %d, which is not %s", *answer.Instance, l.describeCandidates())
+		return c, usererr.New("chose no instance").Remedy(`Set "instance" to %s.`, p.describeCandidates())
+	case !p.isCandidate(int64(*answer.Instance)):
+		return c, usererr.New("chose instance %d, which is not %s", *answer.Instance, p.describeCandidates())
 	case answer.DelayMs < 0 || answer.DelayMs > maxDelayMs:
 		return c, usererr.New("gave delay_ms %v, but it must be from 0 to %s", answer.DelayMs, human.Count(maxDelayMs))
 	case answer.Priority == nil:
-	case !l.process.program.Prioritizes():
+	case !p.process.program.Prioritizes():
 		return c, errors.New(`gave a priority, but has not declared the need "priority"`)
 	case *answer.Priority < -math.MaxInt32 || *answer.Priority > math.MaxInt32:
 		return c, usererr.New("gave the priority %d, but it must be from -%s to %[2]s",
@@ -264,7 +264,7 @@ func (l *placement) acceptChoice(answer *choice, row int32, d *routing.Decision)
 		}
 
 		// A program's smallest priority goes first, so the sign flips for an engine that serves the largest first.
-		if l.pool.LargestFirst != nil && l.pool.LargestFirst(*answer.Instance) {
+		if p.pool.LargestFirst != nil && p.pool.LargestFirst(*answer.Instance) {
 			priority = -priority
 		}
 		c.Priority = &priority
@@ -277,24 +277,24 @@ func (l *placement) acceptChoice(answer *choice, row int32, d *routing.Decision)
 		DelayMs:  answer.DelayMs,
 		Priority: c.Priority,
 	}
-	offered := l.message.Instances
+	offered := p.message.Instances
 	return c, answer.logScores(len(offered), func(i int, score float64) {
 		d.Score(offered[i].ID, score)
 	})
 }
 
-func (l *placement) isCandidate(id int64) bool {
-	return slices.ContainsFunc(l.message.Instances, func(in instanceState) bool { return int64(in.ID) == id })
+func (p *placement) isCandidate(id int64) bool {
+	return slices.ContainsFunc(p.message.Instances, func(in instanceState) bool { return int64(in.ID) == id })
 }
 
 // describeCandidates lists the ids that may be chosen, for a message.
-func (l *placement) describeCandidates() string {
+func (p *placement) describeCandidates() string {
 	const maxListed = 16
 	var ids []string
-	for _, in := range l.message.Instances[:min(maxListed, len(l.message.Instances))] {
+	for _, in := range p.message.Instances[:min(maxListed, len(p.message.Instances))] {
 		ids = append(ids, fmt.Sprint(in.ID))
 	}
-	if len(l.message.Instances) > maxListed {
+	if len(p.message.Instances) > maxListed {
 		ids = append(ids, "…")
 	}
 	return "the id of an offered instance (" + strings.Join(ids, ", ") + ")"
@@ -309,12 +309,12 @@ var needByQuestion = map[string]string{
 }
 
 // answerQuestion answers a question about the view.
-func (l *placement) answerQuestion(question string, arg int64, r *routing.Request, v routing.View) (any, error) {
+func (p *placement) answerQuestion(question string, arg int64, r *routing.Request, v routing.View) (any, error) {
 	switch need, ok := needByQuestion[question]; {
 	case !ok:
 		return nil, usererr.New("asked for %q, which is unknown", question).
 			Remedy("Ask for block_keys, resident_tokens, prefill_ms or remote_ms.")
-	case !l.process.program.declaresNeed(need):
+	case !p.process.program.declaresNeed(need):
 		return nil, fmt.Errorf("asked for %s, but has not declared the need %q", question, need)
 	case arg < 0 || arg > math.MaxInt32:
 		return nil, usererr.New("asked for %s of %d, but that number must be from 0 to %s",
@@ -325,8 +325,8 @@ func (l *placement) answerQuestion(question string, arg int64, r *routing.Reques
 	case "block_keys":
 		return append([]token.Key{}, v.Keys(int(arg))...), nil
 	case "resident_tokens":
-		if !l.isCandidate(arg) {
-			return nil, usererr.New("probed instance %d, which is not %s", arg, l.describeCandidates())
+		if !p.isCandidate(arg) {
+			return nil, usererr.New("probed instance %d, which is not %s", arg, p.describeCandidates())
 		}
 		return v.Resident(int(arg), r.Prompt), nil
 	case "prefill_ms":

@@ -8,14 +8,14 @@ import (
 )
 
 // Findings returns what copies change about the trace, and names the settings that it gives nothing to act on.
-func Findings(t trace.Trace, a workload.Settings) (metrics.Findings, error) {
-	findings, err := workload.CopyFindings(t, a)
+func Findings(t trace.Trace, arrival workload.Settings) (metrics.Findings, error) {
+	findings, err := workload.CopyFindings(t, arrival)
 	if err != nil {
 		return nil, err
 	}
 
 	hasKind := map[trace.Kind]bool{}
-	if a.Tools != "" || a.Think != "" {
+	if arrival.Tools != "" || arrival.Think != "" {
 		err = trace.Each(t, func(task *trace.Task) error {
 			for i := range task.Nodes {
 				hasKind[task.Nodes[i].Kind] = true
@@ -23,19 +23,19 @@ func Findings(t trace.Trace, a workload.Settings) (metrics.Findings, error) {
 			return nil
 		})
 	}
-	if a.Tools != "" && !hasKind[trace.Tool] {
+	if arrival.Tools != "" && !hasKind[trace.Tool] {
 		findings.Join(metrics.NoEffect("arrival.tools", "this trace has no tools"))
 	}
-	if a.Think != "" && !hasKind[trace.Think] {
+	if arrival.Think != "" && !hasKind[trace.Think] {
 		findings.Join(metrics.NoEffect("arrival.think", "this trace has no waits"))
 	}
 
 	report := t.Report()
 	mayWaitForWorker := t.Header().Doubt != "" // see workload.RecordedWorkers
-	if a.Turns != workload.TurnsAfterPrevious && report.Independent && !mayWaitForWorker {
+	if arrival.Turns != workload.TurnsAfterPrevious && report.Independent && !mayWaitForWorker {
 		findings.Join(metrics.NoEffect("arrival.turns", "no request of this trace waits for another"))
 	}
-	if a.IdleCaps != nil && report.Independent && a.Users == nil { // users join the requests of a session
+	if arrival.IdleCaps != nil && report.Independent && arrival.Users == nil { // users join the requests of a session
 		findings.Join(metrics.NoEffect("arrival.idle_caps", "no request of this trace waits for another"))
 	}
 	return findings, err

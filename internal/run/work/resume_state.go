@@ -31,11 +31,11 @@ func FindResumeState(dirs ...string) *ResumeState {
 			continue
 		}
 
-		begun := &ResumeState{CacheSalt: info.Get("config.cache_salt").Str, Legacy: !info.Get("live.workload").Exists()}
+		state := &ResumeState{CacheSalt: info.Get("config.cache_salt").Str, Legacy: !info.Get("live.workload").Exists()}
 		if spread := info.Get("config.arrival.think_spread"); spread.Exists() {
-			begun.ThinkSpread = &spread.Num
+			state.ThinkSpread = &spread.Num
 		}
-		return begun
+		return state
 	}
 	return nil
 }
@@ -56,23 +56,23 @@ func readInfo(dir string) gjson.Result {
 	return gjson.GetBytes(firstLine, "plan.Info")
 }
 
-// IsLegacy reports whether b, which may be nil, is a folder of version 0.10.0 or earlier.
-func (b *ResumeState) IsLegacy() bool { return b != nil && b.Legacy }
+// IsLegacy reports whether r, which may be nil, is a folder of version 0.10.0 or earlier.
+func (r *ResumeState) IsLegacy() bool { return r != nil && r.Legacy }
 
 // ThinkSpreadFor returns the think spread of users who repeat a trace, given the one that was asked for, if any.
-// b is nil for a new folder.
-func (b *ResumeState) ThinkSpreadFor(requested *float64) *float64 {
+// r is nil for a new folder.
+func (r *ResumeState) ThinkSpreadFor(requested *float64) *float64 {
 	switch {
-	case b == nil:
+	case r == nil:
 		return cmp.Or(requested, new(DefaultThinkSpread))
-	case requested == nil, *requested == 0 && b.ThinkSpread == nil:
-		return b.ThinkSpread
+	case requested == nil, *requested == 0 && r.ThinkSpread == nil:
+		return r.ThinkSpread
 	}
 	return requested
 }
 
-// Restore returns spec under the rules of the version that began the folder. b is nil for a new folder.
-func (b *ResumeState) Restore(spec Spec) Spec {
-	spec.fixedOrder = b.IsLegacy() && spec.Arrival.Users != nil
+// Restore returns spec under the rules of the version that began the folder. r is nil for a new folder.
+func (r *ResumeState) Restore(spec Spec) Spec {
+	spec.fixedOrder = r.IsLegacy() && spec.Arrival.Users != nil
 	return spec
 }

@@ -11,10 +11,10 @@ type CancelCounter struct {
 
 // Add takes the requests that have begun and finished in an interval, and those that are open at its end. It returns
 // how many more have ended. If open is too low at times, the sum of all results is off by at most the largest such error.
-func (e *CancelCounter) Add(begun, finished, open int) (cancelled int) {
-	e.numUnaccounted += begun - finished
-	cancelled = max(0, e.numUnaccounted-open)
-	e.numUnaccounted -= cancelled
+func (c *CancelCounter) Add(begun, finished, open int) (cancelled int) {
+	c.numUnaccounted += begun - finished
+	cancelled = max(0, c.numUnaccounted-open)
+	c.numUnaccounted -= cancelled
 	return cancelled
 }
 

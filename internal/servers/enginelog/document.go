@@ -85,9 +85,9 @@ func (d *jsonDocument) readElement(namedFields logRecord, depth int) {
 	}
 }
 
-// readObject stores the strings of the object that has just been opened below a path of r. Its lists may hold records,
+// readObject stores the strings of the object that has just been opened below a path of record. Its lists may hold records,
 // unless it is part of one itself.
-func (d *jsonDocument) readObject(r logRecord, path string, depth int, inList bool) {
+func (d *jsonDocument) readObject(record logRecord, path string, depth int, inList bool) {
 	for token := range d.untilClosed {
 		if token != '"' {
 			d.skipValue(token)
@@ -99,14 +99,14 @@ func (d *jsonDocument) readObject(r logRecord, path string, depth int, inList bo
 		case value == '}' || value == ']': // the last value was no token, such as a number
 			return
 		case value == '"':
-			r.set(key, d.stringValue())
+			record.set(key, d.stringValue())
 		case depth >= maxJSONDepth:
 			d.skipValue(value)
 		case value == '{':
-			d.readObject(r, key+".", depth+1, inList)
+			d.readObject(record, key+".", depth+1, inList)
 		case value == '[' && inList && key == "values":
 			d.loki.readValues(&d.jsonTokens)
-		case value == '[' && !inList && !r.hasLine():
+		case value == '[' && !inList && !record.hasLine():
 			d.readList(depth + 1)
 		default:
 			d.skipValue(value)

@@ -121,20 +121,20 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 	holdsLines := func(key string) bool {
 		return slices.Contains([]string{"message", "line", "log", "textpayload"}, key)
 	}
-	h := table.FindHeader(text[:min(len(text), maxLineBytes)], holdsLines)
-	if h == nil {
+	header := table.FindHeader(text[:min(len(text), maxLineBytes)], holdsLines)
+	if header == nil {
 		return nil, 0
 	}
 
-	hasOnlyNames := slices.Equal(table.QuotableNames(h.Names), h.Names)
-	if named := lists.Filter(h.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
+	hasOnlyNames := slices.Equal(table.QuotableNames(header.Names), header.Names)
+	if named := lists.Filter(header.Keys, func(key string) bool { return key != "" }); len(named) < 2 || !hasOnlyNames {
 		return nil, 0
 	}
 
-	for range h.Line - 1 {
+	for range header.Line - 1 {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
 	}
-	return text, h.Separator
+	return text, header.Separator
 }
 
 // hasRecordLines reports whether a JSON text begins with a record that is whole in its line, and not with a list.

@@ -78,16 +78,16 @@ func (o *lineOrder) decideOrder() error {
 
 	if isReversed := o.reader.surveyLines(firstLines); isReversed {
 		o.reversedLines = &lineSorter[serverLine]{isReversed: true}
-		for _, e := range firstLines {
-			o.holdReversed(e.serverLine)
+		for _, line := range firstLines {
+			o.holdReversed(line.serverLine)
 		}
 		return nil
 	}
 
 	o.isStreaming = true
 	return o.reader.readTwice(func(r *logReader) error {
-		for _, e := range firstLines {
-			if err := r.readLine(e); err != nil {
+		for _, line := range firstLines {
+			if err := r.readLine(line); err != nil {
 				return err
 			}
 		}
@@ -124,7 +124,7 @@ func (r *logReader) readTwice(giveLines func(*logReader) error) error {
 
 // surveyLines finds out what names the servers in some lines, and reports whether time mostly runs backwards in them.
 func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
-	lines = lists.Filter(lines, func(e scannedLine) bool { return e.message != nil })
+	lines = lists.Filter(lines, func(line scannedLine) bool { return line.message != nil })
 	r.counterFields = r.findCounters(lines)
 
 	lastTimeByName := map[string]float64{}
@@ -132,16 +132,16 @@ func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
 	seenPIDs := map[int]bool{}
 	var netBackwardSteps, pidReturns int
 	var clock logClock
-	for _, e := range lines {
-		origin := r.originOf(e.prefix())
-		origin.name = joinNames(e.Server, origin.name)
+	for _, line := range lines {
+		origin := r.originOf(line.prefix())
+		origin.name = joinNames(line.Server, origin.name)
 		if seconds := clock.parseSeconds(origin.enginePrefix); seconds > 0 {
 			netBackwardSteps += cmp.Compare(cmp.Or(lastTimeByName[origin.name], seconds), seconds)
 			lastTimeByName[origin.name] = seconds
 		}
 
-		if e.message.marker == vllmPeriodic || e.message.marker == sglangPeriodic {
-			engine := fmt.Sprint(origin.name, " ", rankOf(e.prefix()))
+		if line.message.marker == vllmPeriodic || line.message.marker == sglangPeriodic {
+			engine := fmt.Sprint(origin.name, " ", rankOf(line.prefix()))
 			if seenPIDs[origin.pid] && lastPIDByEngine[engine] != 0 && lastPIDByEngine[engine] != origin.pid {
 				pidReturns++
 			}
@@ -162,8 +162,8 @@ func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
 func (r *logReader) findCounters(lines []scannedLine) (positions []int) {
 	var columns [][]string
 	var times []float64
-	for _, e := range lines {
-		origin := r.originOf(e.prefix())
+	for _, line := range lines {
+		origin := r.originOf(line.prefix())
 		for i, value := range fieldsOf(origin.name) {
 			if i == len(columns) {
 				columns = append(columns, nil)
@@ -192,13 +192,13 @@ func fieldsOf(name string) []string {
 }
 
 // withoutCounters returns a name without the fields that findCounters has found.
-func (e *exportFormat) withoutCounters(name string) string {
-	if e.counterFields == nil {
+func (f *exportFormat) withoutCounters(name string) string {
+	if f.counterFields == nil {
 		return name
 	}
 	var nameFields []string
 	for i, value := range fieldsOf(name) {
-		if !slices.Contains(e.counterFields, i) {
+		if !slices.Contains(f.counterFields, i) {
 			nameFields = append(nameFields, value)
 		}
 	}
@@ -207,16 +207,16 @@ func (e *exportFormat) withoutCounters(name string) string {
 
 // assignServerPID returns the id of the server that a process belongs to. vLLM's engines and workers are started after
 // their API server, so its id is the nearest below theirs.
-func (e *exportFormat) assignServerPID(pid int, prefix string) int {
+func (f *exportFormat) assignServerPID(pid int, prefix string) int {
 	nearest := 0
 	if strings.Contains(prefix, "EngineCore") || strings.Contains(prefix, "Worker") {
-		for other := range e.serverPIDs {
+		for other := range f.serverPIDs {
 			if other <= pid {
 				nearest = max(nearest, other)
 			}
 		}
 	}
 	pid = cmp.Or(nearest, pid)
-	e.serverPIDs[pid] = true
+	f.serverPIDs[pid] = true
 	return pid
 }

@@ -7,68 +7,68 @@ import (
 )
 
 // countRequests completes the requests of a sample of vLLM, and returns how many its engine has admitted.
-func (server *Server) countRequests(s *Sample) (admitted float64) {
-	src := s.Source
+func (s *Server) countRequests(sample *Sample) (admitted float64) {
+	src := sample.Source
 
 	// If the engine logs no count of finished requests, the server's access lines stand in, divided among its engines.
-	if !s.Finished {
-		s.Requests = float64(server.pendingPosts)
-		server.pendingPosts = 0
-		intervalPosts := s.Requests // the access lines of the last interval, whichever engine's line has taken them
-		for _, other := range server.sourcesByRank {
-			if other != src && s.At-other.lastSample.At < s.Seconds {
+	if !sample.Finished {
+		sample.Requests = float64(s.pendingPosts)
+		s.pendingPosts = 0
+		intervalPosts := sample.Requests // the access lines of the last interval, whichever engine's line has taken them
+		for _, other := range s.sourcesByRank {
+			if other != src && sample.At-other.lastSample.At < sample.Seconds {
 				intervalPosts += other.lastSample.Requests
 			}
 		}
-		s.numServed = intervalPosts / float64(len(server.sourcesByRank))
-		return s.numServed
+		sample.numServed = intervalPosts / float64(len(s.sourcesByRank))
+		return sample.numServed
 	}
 
 	// If waits are long, the clients that left are taken to have left the queue, before they were served.
-	s.numServed = s.Requests
-	if cancelled := server.countCancelled(s); s.waitsLong() {
-		s.Unserved = cancelled
+	sample.numServed = sample.Requests
+	if cancelled := s.countCancelled(sample); sample.waitsLong() {
+		sample.Unserved = cancelled
 	} else {
-		s.Requests += cancelled
+		sample.Requests += cancelled
 	}
 
 	// The growth of the batch is unknown at the first sample of a log that lacks the server's start.
-	if src.lastSample.Server == nil && !server.FromStart {
-		return s.Requests
+	if src.lastSample.Server == nil && !s.FromStart {
+		return sample.Requests
 	}
-	return max(0, s.Requests+s.Running-src.lastSample.Running)
+	return max(0, sample.Requests+sample.Running-src.lastSample.Running)
 }
 
 // countCancelled returns the number of requests whose clients have left. Access lines name no engine, so they are
 // counted only once all busy engines have logged. The engines of a mixed server never log together.
-func (server *Server) countCancelled(s *Sample) (numCancelled float64) {
-	server.pendingFinished += int(s.Requests)
-	numOpen := s.Running + s.Waiting
-	s.Source.postsAtLastSample = server.Posts
+func (s *Server) countCancelled(sample *Sample) (numCancelled float64) {
+	s.pendingFinished += int(sample.Requests)
+	numOpen := sample.Running + sample.Waiting
+	sample.Source.postsAtLastSample = s.Posts
 
 	numLate := 0 // the requests that began after a busy engine's line, and may be open there
-	for _, other := range server.sourcesByRank {
-		if other == s.Source {
+	for _, other := range s.sourcesByRank {
+		if other == sample.Source {
 			continue
 		}
-		if other.lastSample.Output > 0 && s.At-other.lastSample.At > s.Seconds/2 && !server.Mixed {
+		if other.lastSample.Output > 0 && sample.At-other.lastSample.At > sample.Seconds/2 && !s.Mixed {
 			return 0
 		}
-		if other.lastSample.Output > 0 && s.At-other.lastSample.At < s.Seconds {
-			numLate = max(numLate, server.Posts-other.postsAtLastSample)
+		if other.lastSample.Output > 0 && sample.At-other.lastSample.At < sample.Seconds {
+			numLate = max(numLate, s.Posts-other.postsAtLastSample)
 		}
 		numOpen += other.lastSample.Running + other.lastSample.Waiting
 	}
 
-	isAlone := !server.Mixed && server.Argument("data_parallel_size").Num <= 1
-	coversPosts := s.Source.lastSample.Server != nil || (server.FromStart && isAlone)
-	if coversPosts && !s.Source.isDisturbed {
-		numCancelled = float64(server.cancelCounter.Add(
-			server.pendingPosts, server.pendingFinished, int(numOpen)+numLate))
+	isAlone := !s.Mixed && s.Argument("data_parallel_size").Num <= 1
+	coversPosts := sample.Source.lastSample.Server != nil || (s.FromStart && isAlone)
+	if coversPosts && !sample.Source.isDisturbed {
+		numCancelled = float64(s.cancelCounter.Add(
+			s.pendingPosts, s.pendingFinished, int(numOpen)+numLate))
 	}
 
-	server.pendingPosts = 0
-	server.pendingFinished = 0
+	s.pendingPosts = 0
+	s.pendingFinished = 0
 	return numCancelled
 }
 
@@ -77,34 +77,34 @@ func (server *Server) countCancelled(s *Sample) (numCancelled float64) {
 var versionCountsHits = regexp.MustCompile(`^0\.(\d|1[0-5])(\.\d|$)`)
 
 // countPrompts sets the prompt tokens of a sample of vLLM. external is the hit rate among what the GPU's cache lacks.
-func (src *Source) countPrompts(s *Sample, version string, admitted, external float64) {
-	server := s.Server
-	external = float64((1 - s.gpuHitRate) * external)
-	s.HandedOver = IsHandOver(1, s.gpuHitRate, external) || (external > 0 && server.onlyTransfers)
-	if external >= 0 && !s.HandedOver {
-		s.Hits = s.gpuHitRate + external
+func (src *Source) countPrompts(sample *Sample, version string, admitted, external float64) {
+	server := sample.Server
+	external = float64((1 - sample.gpuHitRate) * external)
+	sample.HandedOver = IsHandOver(1, sample.gpuHitRate, external) || (external > 0 && server.onlyTransfers)
+	if external >= 0 && !sample.HandedOver {
+		sample.Hits = sample.gpuHitRate + external
 	}
-	hitRate := min(max(0, s.Hits), 0.999)
+	hitRate := min(max(0, sample.Hits), 0.999)
 
 	// The attempts to admit a request into a full cache may have filled the window: see [Sample.Recounted].
-	mayRecount := s.Waiting > 0 && s.Usage > 0.5
+	mayRecount := sample.Waiting > 0 && sample.Usage > 0.5
 	startsMidRun := src.lastSample.Server == nil && !server.FromStart
-	if !s.Finished && (mayRecount || startsMidRun || server.Posts == 0) {
+	if !sample.Finished && (mayRecount || startsMidRun || server.Posts == 0) {
 		src.hitWindow = hitRateWindow{isUnknown: true}
 		admitted = 0
 	}
 
-	lookups := cacheLookups{requests: admitted, tokens: float64(s.loggedPromptRate * s.Seconds)}
-	s.Prompt = s.loggedPromptRate
+	lookups := cacheLookups{requests: admitted, tokens: float64(sample.loggedPromptRate * sample.Seconds)}
+	sample.Prompt = sample.loggedPromptRate
 	switch {
 	case versionCountsHits.MatchString(cmp.Or(server.Version, version)):
-		s.Cached = src.hitWindow.add(lookups, hitRate, lookups.tokens) / s.Seconds
-	case s.HandedOver:
-		s.Prompt = src.countTransferredTokens(s, admitted) / s.Seconds
+		sample.Cached = src.hitWindow.add(lookups, hitRate, lookups.tokens) / sample.Seconds
+	case sample.HandedOver:
+		sample.Prompt = src.countTransferredTokens(sample, admitted) / sample.Seconds
 	default:
 		// The logged tokens exclude the hits, so there are hitRate/(1-hitRate) hits for each.
-		s.Cached = src.hitWindow.add(lookups, hitRate/(1-hitRate), math.Inf(1)) / s.Seconds
-		s.Prompt += s.Cached
+		sample.Cached = src.hitWindow.add(lookups, hitRate/(1-hitRate), math.Inf(1)) / sample.Seconds
+		sample.Prompt += sample.Cached
 	}
 }
 

@@ -197,13 +197,13 @@ type logClock struct {
 func (c *logClock) parseSeconds(text string) float64 {
 	const layout, day, commonYear = "01-02 15:04:05", 86400, 1970
 	for i := len(text) - len(layout); i >= 0; i-- {
-		t := text[i:]
-		if t[11] != ':' || t[8] != ':' || t[2] != '-' || !isDigit(t[0]) {
+		stamp := text[i:]
+		if stamp[11] != ':' || stamp[8] != ':' || stamp[2] != '-' || !isDigit(stamp[0]) {
 			continue
 		}
 
 		twoDigits := func(offset int) int {
-			return int(t[offset]-'0')*10 + int(t[offset+1]-'0')
+			return int(stamp[offset]-'0')*10 + int(stamp[offset+1]-'0')
 		}
 		seconds := float64(time.Date(commonYear, time.Month(twoDigits(0)), twoDigits(3),
 			twoDigits(6), twoDigits(9), twoDigits(12), 0, time.UTC).Unix())
@@ -215,7 +215,7 @@ func (c *logClock) parseSeconds(text string) float64 {
 		}
 
 		// A common year has no 29 February, so the dates after a logged one move by a day.
-		if strings.HasPrefix(t, "02-29") {
+		if strings.HasPrefix(stamp, "02-29") {
 			c.leapDaySeconds = day
 		} else if twoDigits(0) > 2 {
 			seconds += c.leapDaySeconds

@@ -91,8 +91,8 @@ func (r *logReader) readAccess(l messageLine) {
 
 // readAcceptance reads the fractions of drafts that reached each position (SpecDecodingLogging.log).
 func (r *logReader) readAcceptance(l messageLine) {
-	s := l.server
-	s.Drafts = true
+	server := l.server
+	server.Drafts = true
 
 	_, list, _ := strings.Cut(l.afterMarker, "Per-position acceptance rate: ")
 	list, _, _ = strings.Cut(list, ", Avg")
@@ -105,12 +105,12 @@ func (r *logReader) readAcceptance(l messageLine) {
 
 	// Sum the lines' fractions, weighted by their drafted tokens. A list that is shorter than another was cut off, and
 	// does not count.
-	if len(fractions) > len(s.draftsByMinAccepted) {
-		s.draftsByMinAccepted = make([]float64, len(fractions))
+	if len(fractions) > len(server.draftsByMinAccepted) {
+		server.draftsByMinAccepted = make([]float64, len(fractions))
 	}
-	if len(fractions) == len(s.draftsByMinAccepted) {
+	if len(fractions) == len(server.draftsByMinAccepted) {
 		for i, fraction := range fractions {
-			s.draftsByMinAccepted[i] += float64(drafted * numberAfter(fraction, ""))
+			server.draftsByMinAccepted[i] += float64(drafted * numberAfter(fraction, ""))
 		}
 	}
 }

@@ -113,33 +113,33 @@ func (r *logReader) originOf(prefix string) lineOrigin {
 		}
 	}
 
-	o := lineOrigin{
+	origin := lineOrigin{
 		name:         r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")),
 		prefixLayout: layout,
 	}
 	if layout.pidOffset > 0 {
-		o.pid = int(numberAfter(prefix[layout.pidOffset:], ""))
+		origin.pid = int(numberAfter(prefix[layout.pidOffset:], ""))
 	}
 	if layout.hasEngineStart {
-		o.enginePrefix = prefix[len(layout.nameMask):]
+		origin.enginePrefix = prefix[len(layout.nameMask):]
 	}
-	return o
+	return origin
 }
 
 // serverName returns the name that a line's record states, with the one in the text before its message.
 func (r *logReader) serverName(recordName, prefix string) string {
-	o := r.originOf(prefix)
-	if r.serverPIDs != nil && o.pid > 0 {
-		recordName = joinNames(fmt.Sprint("process ", r.assignServerPID(o.pid, prefix), " of"), recordName)
+	origin := r.originOf(prefix)
+	if r.serverPIDs != nil && origin.pid > 0 {
+		recordName = joinNames(fmt.Sprint("process ", r.assignServerPID(origin.pid, prefix), " of"), recordName)
 	}
-	nameUpTo := func(end int) string { return joinNames(recordName, strings.Trim(o.name[:end], " :,.-")) }
+	nameUpTo := func(end int) string { return joinNames(recordName, strings.Trim(origin.name[:end], " :,.-")) }
 
 	// Without a start of line, the name may run on into the message.
-	for end := len(o.name); !o.hasEngineStart && end >= 0; end-- {
-		endsWord := end == 0 || end == len(o.name) || o.name[end] == ' '
+	for end := len(origin.name); !origin.hasEngineStart && end >= 0; end-- {
+		endsWord := end == 0 || end == len(origin.name) || origin.name[end] == ' '
 		if endsWord && r.serversByName[nameUpTo(end)] != nil {
 			return nameUpTo(end)
 		}
 	}
-	return nameUpTo(len(o.name))
+	return nameUpTo(len(origin.name))
 }

@@ -20,7 +20,7 @@ type backlog struct {
 }
 
 // add reports whether the queue stands: it has lasted, and its latest waits are more than a few forward passes.
-func (b *backlog) add(s *Sample) (stands bool) {
+func (b *backlog) add(s *Sample) (isStanding bool) {
 	const minSeconds, minWaitMs = 60, 500
 	if s.Waiting <= s.numDeferred {
 		*b = backlog{}
@@ -49,8 +49,8 @@ type overloadTracker struct {
 
 func (t *overloadTracker) add(s *Sample) {
 	t.numServed += s.numServed
-	stands := t.backlog.add(s)
-	s.Delayed = stands || s.waitsLong()
+	isStanding := t.backlog.add(s)
+	s.Delayed = isStanding || s.waitsLong()
 	if t.numServed == 0 { // the wait is unknown, but that for a KV transfer is usually short
 		s.Delayed = s.Waiting > s.numDeferred
 	}
@@ -78,13 +78,13 @@ func (t *overloadTracker) totalDelayed(extra float64) float64 {
 // hasQueue reports whether periods of overload delay 1 % of the requests. If the log counts too few for that
 // percentage, they must wait in a quarter of the busy samples.
 func (src *Source) hasQueue() bool {
-	q := &src.overload
-	delayed := q.delayedEarlier
-	if src.lastSample.Delayed && q.numServed > 0 {
-		delayed = q.totalDelayed(src.lastSample.Waiting)
+	overload := &src.overload
+	delayed := overload.delayedEarlier
+	if src.lastSample.Delayed && overload.numServed > 0 {
+		delayed = overload.totalDelayed(src.lastSample.Waiting)
 	}
-	isOften := q.delayedLines > 0 && 4*q.delayedLines >= src.Busy
-	return (delayed > 0 && 100*delayed >= q.numServed) || (q.numServed < 100 && isOften)
+	isOften := overload.delayedLines > 0 && 4*overload.delayedLines >= src.Busy
+	return (delayed > 0 && 100*delayed >= overload.numServed) || (overload.numServed < 100 && isOften)
 }
 
 // Overloaded returns the engines whose requests queue, the worst first.

@@ -109,17 +109,17 @@ func newReader(name string) *logReader {
 	}
 }
 
-func (r *logReader) readLine(e scannedLine) error {
-	switch text := e.Text[e.markerOffset:]; {
-	case e.message != nil && strings.Contains(text, "[repeated "):
+func (r *logReader) readLine(line scannedLine) error {
+	switch text := line.Text[line.markerOffset:]; {
+	case line.message != nil && strings.Contains(text, "[repeated "):
 		r.log.Deduplicated = true
-	case e.message != nil:
+	case line.message != nil:
 		r.linesToJoin = 0
-		e.message.read(r, messageLine{
-			server:      r.serverFor(r.serverName(e.Server, e.prefix())),
-			prefix:      e.prefix(),
+		line.message.read(r, messageLine{
+			server:      r.serverFor(r.serverName(line.Server, line.prefix())),
+			prefix:      line.prefix(),
 			text:        text,
-			afterMarker: text[len(e.message.marker):],
+			afterMarker: text[len(line.message.marker):],
 		})
 	case r.linesToJoin > 0:
 		r.linesToJoin--

@@ -46,62 +46,62 @@ func (s *Server) sourceFor(rank int) *Source {
 }
 
 // readThroughput reads the periodic line of vLLM (LoggingStatLogger.log).
-func (r *logReader) readThroughput(l messageLine) {
-	s := Sample{
-		Server:           l.server,
-		At:               l.server.clock.parseSeconds(l.prefix),
-		loggedPromptRate: numberAfter(l.afterMarker, ""),
-		Output:           numberAfter(l.afterMarker, "generation throughput: "),
-		Running:          numberAfter(l.afterMarker, "Running: "),
-		Waiting:          numberAfter(l.afterMarker, "Waiting: ", "Pending: "),
-		numDeferred:      max(0, numberAfter(l.afterMarker, "Deferred: ")),
-		Usage:            numberAfter(l.afterMarker, "KV cache usage: ") / 100,
-		Hits:             numberAfter(l.afterMarker, "Prefix cache hit rate: ") / 100,
-		Requests:         numberAfter(l.afterMarker, "Finished: "),
+func (r *logReader) readThroughput(line messageLine) {
+	sample := Sample{
+		Server:           line.server,
+		At:               line.server.clock.parseSeconds(line.prefix),
+		loggedPromptRate: numberAfter(line.afterMarker, ""),
+		Output:           numberAfter(line.afterMarker, "generation throughput: "),
+		Running:          numberAfter(line.afterMarker, "Running: "),
+		Waiting:          numberAfter(line.afterMarker, "Waiting: ", "Pending: "),
+		numDeferred:      max(0, numberAfter(line.afterMarker, "Deferred: ")),
+		Usage:            numberAfter(line.afterMarker, "KV cache usage: ") / 100,
+		Hits:             numberAfter(line.afterMarker, "Prefix cache hit rate: ") / 100,
+		Requests:         numberAfter(line.afterMarker, "Finished: "),
 	}
 
-	l.server.Partial = l.server.Partial || strings.Contains(l.prefix, "(ApiServer_1 ")
-	src := l.server.sourceFor(rankOf(l.prefix))
-	if !strings.Contains(l.afterMarker, "Pending: ") { // the engine V0 logged at uneven times
-		src.cadence.add(&s)
+	line.server.Partial = line.server.Partial || strings.Contains(line.prefix, "(ApiServer_1 ")
+	src := line.server.sourceFor(rankOf(line.prefix))
+	if !strings.Contains(line.afterMarker, "Pending: ") { // the engine V0 logged at uneven times
+		src.cadence.add(&sample)
 	}
-	if l.server.Mixed {
-		src = src.likeliestSource(&s)
+	if line.server.Mixed {
+		src = src.likeliestSource(&sample)
 	}
-	s.Source = src
-	s.Rank = src.Rank
+	sample.Source = src
+	sample.Rank = src.Rank
 
 	// Time runs backwards where the log of another pod follows, so the state of the earlier lines no longer applies.
-	if s.At < src.lastSample.At {
+	if sample.At < src.lastSample.At {
 		src.hitWindow = hitRateWindow{isUnknown: true}
 		src.isDisturbed = true
-		l.server.cancelCounter = CancelCounter{}
+		line.server.cancelCounter = CancelCounter{}
 	}
 
-	s.Seconds = UsualSeconds
-	if !l.server.Mixed {
-		s.Seconds = cmp.Or(src.measureInterval(s.At), r.intervalByName[l.server.Name], UsualSeconds)
+	sample.Seconds = UsualSeconds
+	if !line.server.Mixed {
+		sample.Seconds = cmp.Or(src.measureInterval(sample.At), r.intervalByName[line.server.Name], UsualSeconds)
 	}
 
 	// A line that was cut off or garbled counts as lost.
-	isComplete := strings.Count(l.afterMarker, "%") >= 2 || strings.HasSuffix(l.afterMarker, "%")
-	if !isComplete || s.isGarbled() {
+	isComplete := strings.Count(line.afterMarker, "%") >= 2 || strings.HasSuffix(line.afterMarker, "%")
+	if !isComplete || sample.isGarbled() {
 		src.isDisturbed = true
 		return
 	}
 
-	s.Finished = s.Requests >= 0
-	s.gpuHitRate = max(0, s.Hits)
-	s.usageGrowth = s.Usage - src.lastSample.Usage
-	s.sameBatch = s.loggedPromptRate == 0 && s.usageGrowth >= 0 && s.Requests <= 0
-	s.Stuck = s.loggedPromptRate+s.Output == 0 &&
-		s.usageGrowth == 0 &&
-		min(s.Running+s.Waiting, src.lastSample.Running+src.lastSample.Waiting) > 0
+	sample.Finished = sample.Requests >= 0
+	sample.gpuHitRate = max(0, sample.Hits)
+	sample.usageGrowth = sample.Usage - src.lastSample.Usage
+	sample.sameBatch = sample.loggedPromptRate == 0 && sample.usageGrowth >= 0 && sample.Requests <= 0
+	sample.Stuck = sample.loggedPromptRate+sample.Output == 0 &&
+		sample.usageGrowth == 0 &&
+		min(sample.Running+sample.Waiting, src.lastSample.Running+src.lastSample.Waiting) > 0
 
-	admitted := l.server.countRequests(&s)
-	src.countPrompts(&s, r.assumedVersion, admitted, numberAfter(l.afterMarker, "External prefix cache hit rate: ")/100)
-	l.server.Aggregated = strings.Contains(l.prefix, "Engines Aggregated")
-	r.recordSample(s, VLLM)
+	admitted := line.server.countRequests(&sample)
+	src.countPrompts(&sample, r.assumedVersion, admitted, numberAfter(line.afterMarker, "External prefix cache hit rate: ")/100)
+	line.server.Aggregated = strings.Contains(line.prefix, "Engines Aggregated")
+	r.recordSample(sample, VLLM)
 }
 
 // measureInterval returns the seconds that a sample of vLLM covers, or 0 for the first. A long gap is idle time or a
@@ -118,35 +118,35 @@ func (src *Source) measureInterval(atSeconds float64) float64 {
 }
 
 // readDecodeBatch reads the line that SGLang logs every 40 decode passes. Its rate covers prefills and idle time too.
-func (r *logReader) readDecodeBatch(l messageLine) {
-	src := l.server.sourceFor(rankOf(l.prefix))
-	s := Sample{
-		Server:  l.server,
+func (r *logReader) readDecodeBatch(line messageLine) {
+	src := line.server.sourceFor(rankOf(line.prefix))
+	sample := Sample{
+		Server:  line.server,
 		Source:  src,
 		Rank:    src.Rank,
-		At:      l.server.clock.parseSeconds(l.prefix),
-		Running: numberAfter(l.afterMarker, "#running-req: "),
-		Waiting: numberAfter(l.afterMarker, "#queue-req: "),
-		Held:    numberAfter(l.afterMarker, "#token: ", "#full token: "),
-		Usage:   numberAfter(l.afterMarker, "usage: "),
-		Output:  numberAfter(l.afterMarker, "gen throughput (token/s): "),
+		At:      line.server.clock.parseSeconds(line.prefix),
+		Running: numberAfter(line.afterMarker, "#running-req: "),
+		Waiting: numberAfter(line.afterMarker, "#queue-req: "),
+		Held:    numberAfter(line.afterMarker, "#token: ", "#full token: "),
+		Usage:   numberAfter(line.afterMarker, "usage: "),
+		Output:  numberAfter(line.afterMarker, "gen throughput (token/s): "),
 	}
-	if s.isGarbled() {
+	if sample.isGarbled() {
 		src.isDisturbed = true
 		return
 	}
 
 	// A decode server has further queues for room in its cache. The requests in #transfer-req already have room.
-	s.Waiting += max(0, numberAfter(l.afterMarker, "#prealloc-req: ")) +
-		max(0, numberAfter(l.afterMarker, "#retracted-req: "))
-	s.sameBatch = s.Held > src.lastSample.Held
-	s.Hits = -1
+	sample.Waiting += max(0, numberAfter(line.afterMarker, "#prealloc-req: ")) +
+		max(0, numberAfter(line.afterMarker, "#retracted-req: "))
+	sample.sameBatch = sample.Held > src.lastSample.Held
+	sample.Hits = -1
 	if src.computedTokens > 0 {
-		s.Hits = src.cachedTokens / (src.cachedTokens + src.computedTokens)
+		sample.Hits = src.cachedTokens / (src.cachedTokens + src.computedTokens)
 	}
 
-	l.server.Drafts = l.server.Drafts || strings.Contains(l.afterMarker, "accept len")
-	r.recordSample(s, SGLang)
+	line.server.Drafts = line.server.Drafts || strings.Contains(line.afterMarker, "accept len")
+	r.recordSample(sample, SGLang)
 }
 
 func (r *logReader) readPrefillBatch(l messageLine) {
@@ -169,47 +169,47 @@ func (s *Sample) isGarbled() bool {
 }
 
 // recordSample compares a sample with the one before, and counts it.
-func (r *logReader) recordSample(s Sample, engine string) {
+func (r *logReader) recordSample(sample Sample, engine string) {
 	const smallCache, largeBlock = 20_000, 64 // tokens; in doubt, decoding explains a growth
-	server, src := s.Server, s.Source
+	server, src := sample.Server, sample.Source
 
 	// Two samples can be compared only if they are consecutive lines of one engine, with no prefill line between them.
 	isConsecutive := !src.isDisturbed && !r.log.Deduplicated && !server.Mixed
-	s.sameBatch = s.sameBatch &&
+	sample.sameBatch = sample.sameBatch &&
 		isConsecutive &&
-		s.Running == src.lastSample.Running &&
-		s.Running > 0 &&
-		s.Output > 0
-	s.keptRunning = isConsecutive &&
-		s.loggedPromptRate == 0 &&
-		!s.HandedOver &&
-		min(s.Running, src.lastSample.Running) > 1
-	s.classify(cmp.Or(server.CacheTokens, smallCache), largeBlock)
-	s.Blocked = s.DecodeOnly && min(s.Waiting-s.numDeferred, src.lastSample.Waiting) > 0
-	s.Recounted = s.Blocked && s.gpuHitRate != src.lastSample.gpuHitRate
+		sample.Running == src.lastSample.Running &&
+		sample.Running > 0 &&
+		sample.Output > 0
+	sample.keptRunning = isConsecutive &&
+		sample.loggedPromptRate == 0 &&
+		!sample.HandedOver &&
+		min(sample.Running, src.lastSample.Running) > 1
+	sample.classify(cmp.Or(server.CacheTokens, smallCache), largeBlock)
+	sample.Blocked = sample.DecodeOnly && min(sample.Waiting-sample.numDeferred, src.lastSample.Waiting) > 0
+	sample.Recounted = sample.Blocked && sample.gpuHitRate != src.lastSample.gpuHitRate
 
-	src.overload.add(&s)
-	src.addSample(&s)
+	src.overload.add(&sample)
+	src.addSample(&sample)
 	if src.lastSample.Server == nil {
 		server.Sources++
 	} else {
-		src.netBackwardSteps += cmp.Compare(src.lastSample.At, s.At)
+		src.netBackwardSteps += cmp.Compare(src.lastSample.At, sample.At)
 	}
-	src.firstSampleAt = cmp.Or(src.firstSampleAt, s.At)
-	src.lastSample = s
+	src.firstSampleAt = cmp.Or(src.firstSampleAt, sample.At)
+	src.lastSample = sample
 	src.isDisturbed = false
 
 	server.Engine = engine
-	server.Seconds = max(server.Seconds, s.At-src.firstSampleAt)
-	server.addSample(&s)
+	server.Seconds = max(server.Seconds, sample.At-src.firstSampleAt)
+	server.addSample(&sample)
 	server.markServing()
 
 	// Drop old samples in bulk, so that the slice is rarely moved.
 	if len(r.log.Recent) == 2*maxRecent {
 		r.log.Recent = slices.Delete(r.log.Recent, 0, maxRecent)
 	}
-	r.log.Recent = append(r.log.Recent, s)
+	r.log.Recent = append(r.log.Recent, sample)
 	if r.onSample != nil {
-		r.err = cmp.Or(r.err, r.onSample(s))
+		r.err = cmp.Or(r.err, r.onSample(sample))
 	}
 }

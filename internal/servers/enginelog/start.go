@@ -159,34 +159,34 @@ func (r *logReader) finish() *Log {
 
 	// Choose the last start, preferably one with arguments. A replica that is still starting does not replace a ready
 	// one.
-	for _, s := range r.servers {
-		r.closeServer(s, false)
-		s.Stated = pythonObject("(" + s.scatteredArgs + ")")
-		isOnlyTraceback := log.Engine == "" && s.Memory.Lacking
-		isLater := s.Arguments != "" || (log.Arguments == "" && s.Engine != "") || isOnlyTraceback
-		isStartingReplica := log.Ready && !s.Ready && s.settingsKey() == log.settingsKey()
+	for _, server := range r.servers {
+		r.closeServer(server, false)
+		server.Stated = pythonObject("(" + server.scatteredArgs + ")")
+		isOnlyTraceback := log.Engine == "" && server.Memory.Lacking
+		isLater := server.Arguments != "" || (log.Arguments == "" && server.Engine != "") || isOnlyTraceback
+		isStartingReplica := log.Ready && !server.Ready && server.settingsKey() == log.settingsKey()
 		if isLater && !isStartingReplica {
-			log.Start = s.Start
+			log.Start = server.Start
 		}
 	}
 
 	counted := map[*Server]bool{}
-	for _, s := range r.servers {
+	for _, server := range r.servers {
 		switch {
-		case s.Engine == "": // a router, say
-		case s.Engine != log.Engine, s.Arguments != "" && s.settingsKey() != log.settingsKey(),
-			log.Arguments == "" && s.Stated != "" && s.Stated != log.Stated:
+		case server.Engine == "": // a router, say
+		case server.Engine != log.Engine, server.Arguments != "" && server.settingsKey() != log.settingsKey(),
+			log.Arguments == "" && server.Stated != "" && server.Stated != log.Stated:
 			log.Others++
 		default:
-			counted[s] = true
+			counted[server] = true
 			log.Servers++
-			log.Counts.add(&s.Counts)
-			log.Ready = log.Ready || s.Ready
-			log.Drafts = log.Drafts || s.Drafts
-			log.Partial = log.Partial || s.Partial
-			log.Mixed = log.Mixed || s.Mixed
-			log.CacheTokens = cmp.Or(log.CacheTokens, s.CacheTokens)
-			for _, src := range s.sourcesByRank {
+			log.Counts.add(&server.Counts)
+			log.Ready = log.Ready || server.Ready
+			log.Drafts = log.Drafts || server.Drafts
+			log.Partial = log.Partial || server.Partial
+			log.Mixed = log.Mixed || server.Mixed
+			log.CacheTokens = cmp.Or(log.CacheTokens, server.CacheTokens)
+			for _, src := range server.sourcesByRank {
 				log.Engines = append(log.Engines, src)
 			}
 		}

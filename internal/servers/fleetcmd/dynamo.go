@@ -69,10 +69,10 @@ func (r *Router) parseDynamo(variables map[string][]script.Word, args []script.W
 
 // dynamoFlagOf returns the arguments that a variable stands for, or nil if it does not concern the router.
 func dynamoFlagOf(variable string, value script.Word) []script.Word {
-	suffix, isOfDynamo := strings.CutPrefix(variable, "DYN_")
+	suffix, hasPrefix := strings.CutPrefix(variable, "DYN_")
 	regularFlag := strings.ToLower(strings.ReplaceAll(suffix, "_", "-"))
 	flag := cmp.Or(irregularVariables[variable], regularFlag)
-	if !isOfDynamo || !dynamoFrontend.affectsResults(flag) {
+	if !hasPrefix || !dynamoFrontend.affectsResults(flag) {
 		return nil
 	}
 

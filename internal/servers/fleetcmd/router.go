@@ -130,22 +130,22 @@ type Router struct {
 }
 
 // EndpointPicker returns the router of an InferencePool, which is declared at a word.
-func EndpointPicker(at script.Word) *Router {
+func EndpointPicker(declaredAt script.Word) *Router {
 	return &Router{
 		program: &routerProgram{
 			name:          "llm-d's endpoint picker",
 			defaultPolicy: "default",
 			modeByPolicy:  map[string]string{"default": "llm_d"},
 		},
-		programWord: at,
+		programWord: declaredAt,
 	}
 }
 
 // Proxy returns an HTTP proxy that is declared at a word, and balances as a mode of cluster.router does.
-func Proxy(name, mode string, at script.Word) *Router {
+func Proxy(name, mode string, declaredAt script.Word) *Router {
 	return &Router{
 		program:     &routerProgram{name: name, defaultPolicy: mode, modeByPolicy: map[string]string{mode: mode}},
-		programWord: at,
+		programWord: declaredAt,
 	}
 }
 
@@ -161,8 +161,8 @@ var roleByWorkerFlag = map[string]string{
 func parseRouter(call script.Call) *Router {
 	for i, w := range call.Words {
 		name := strings.TrimPrefix(path.Base(w.Text()), "-m")
-		programIndex := slices.IndexFunc(routerPrograms, func(programIndex *routerProgram) bool {
-			return slices.Contains(programIndex.entryPoints, name)
+		programIndex := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool {
+			return slices.Contains(p.entryPoints, name)
 		})
 		switch {
 		case name == "serve", name == "install":
@@ -171,26 +171,26 @@ func parseRouter(call script.Call) *Router {
 			continue
 		}
 
-		r := &Router{
+		router := &Router{
 			program:       routerPrograms[programIndex],
 			programWord:   w,
 			flags:         map[string][]script.Word{},
 			workersByRole: map[string][]script.Word{},
 		}
-		r.guardedByVariable = call.Variables[guardVariable] != nil
-		if r.IsDynamo() {
+		router.guardedByVariable = call.Variables[guardVariable] != nil
+		if router.IsDynamo() {
 			variables := maps.Clone(call.Variables)
 			maps.Copy(variables, script.Assignments(call.Words[:i])) // of env or docker run
-			r.parseDynamo(variables, call.Words[i+1:])
+			router.parseDynamo(variables, call.Words[i+1:])
 		} else {
-			r.parseArgs(call.Words[i+1:])
+			router.parseArgs(call.Words[i+1:])
 		}
 
 		// With either flag, the program exits without starting a router.
-		if r.hasFlag("help") || r.hasFlag("version") {
+		if router.hasFlag("help") || router.hasFlag("version") {
 			return nil
 		}
-		return r
+		return router
 	}
 	return nil
 }
@@ -302,7 +302,7 @@ func (r *Router) RanksFlag(ranks int) string {
 }
 
 // Translate returns the keys under cluster.router for the pool of a role, or why its policy cannot be simulated.
-func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd.Gap) {
+func (r *Router) Translate(role string) (translation servercmd.Translation, gap *servercmd.Gap) {
 	program := r.program
 	flag := program.policyFlag
 	if role != "" && r.hasFlag(role+"-policy") {
@@ -324,7 +324,7 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 		if nearestMode := program.nearestModes[policy.Text()]; nearestMode != "" {
 			cause += " (the nearest is " + nearestMode + ")"
 		}
-		return t, &servercmd.Gap{
+		return translation, &servercmd.Gap{
 			Key:       servercmd.RouterKey,
 			Subject:   "--" + flag + " of " + program.name,
 			Variables: script.Variables(policy.Text()),
@@ -339,9 +339,9 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 		mode = "least_loaded"
 	}
 
-	t.Settings = []servercmd.Setting{{Flag: program.name, Key: servercmd.RouterKey, Value: mode}}
+	translation.Settings = []servercmd.Setting{{Flag: program.name, Key: servercmd.RouterKey, Value: mode}}
 	if mode == "cache_aware" {
-		t.Settings = append(t.Settings, servercmd.Setting{
+		translation.Settings = append(translation.Settings, servercmd.Setting{
 			Flag:  program.name,
 			Key:   "cluster.router.gateway",
 			Value: program.gateway,
@@ -358,16 +358,16 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 
 		switch {
 		case key != "" && valid:
-			t.Settings = append(t.Settings, servercmd.Setting{
+			translation.Settings = append(translation.Settings, servercmd.Setting{
 				Flag:  "--" + name,
 				Key:   "cluster.router." + key,
 				Value: value,
 			})
 		case key != "", program.affectsResults(option) && name != program.policyFlag && !repeatsDefault:
-			t.Unmodelled = append(t.Unmodelled, "--"+name)
+			translation.Unmodelled = append(translation.Unmodelled, "--"+name)
 		}
 	}
-	return t, nil
+	return translation, nil
 }
 
 // keyValue returns the value that a flag gives a key under cluster.router. Any number is valid here, so

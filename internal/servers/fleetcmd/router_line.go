@@ -102,7 +102,7 @@ var adviceByMode = map[string]string{
 
 // NewRouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
 // userRouter is the user's router, or nil.
-func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (line RouterLine) {
+func NewRouterLine(variables *servercmd.Variables, routes []Route, userRouter *Router) (line RouterLine) {
 	routes = slices.Clone(routes)
 	for i := range routes {
 		line.replaceVLLMDP(&routes[i])
@@ -120,31 +120,31 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, userRouter *Router) (
 		return line
 	}
 
-	name := line.chooseGateway(routes, userRouter)
-	program := gatewayProgram(name)
+	gateway := line.chooseGateway(routes, userRouter)
+	program := gatewayProgram(gateway)
 	line.KeepsOwn = userRouter != nil && userRouter.program == program
 	policies := line.policyArgs(program, routes)
 	line.Summary = program.name + " " + strings.Join(policies, " ")
 	if slices.ContainsFunc(routes, func(route Route) bool { return route.Settings.Mode == sessionAffinity }) {
-		line.Summary += "; clients must name their session in the header " + gateways[name].sessionHeader
+		line.Summary += "; clients must name their session in the header " + gateways[gateway].sessionHeader
 	}
 
 	rankArgs := line.rankArgs(program, routes)
-	args := slices.Concat([]string{gateways[name].command}, policies, rankArgs)
+	args := slices.Concat([]string{gateways[gateway].command}, policies, rankArgs)
 
 	// vllm-router passes a client's key on, and needs a key of its own only to ask the servers for their ranks. The
 	// other routers need one to register servers.
-	key := cmp.Or(maskedAPIKey(v, userRouter), routes[0].Key)
-	needsKey := rankArgs != nil || name != routing.VLLMRouter
+	key := cmp.Or(maskedAPIKey(variables, userRouter), routes[0].Key)
+	needsKey := rankArgs != nil || gateway != routing.VLLMRouter
 	if key != "" && (needsKey || (line.KeepsOwn && userRouter.hasFlag(servercmd.KeyFlag))) {
-		args = append(args, "--"+servercmd.KeyFlag, v.Word(key))
+		args = append(args, "--"+servercmd.KeyFlag, variables.Word(key))
 	}
 
 	if line.KeepsOwn {
-		args = append(args, passThroughArgs(v, userRouter)...)
+		args = append(args, passThroughArgs(variables, userRouter)...)
 	}
 	args = append(args, "--worker-startup-timeout-secs 3600 --worker-startup-check-interval 1")
-	line.Command = strings.Join(append(args, line.workerArgs(gateways[name], routes)...), " ")
+	line.Command = strings.Join(append(args, line.workerArgs(gateways[gateway], routes)...), " ")
 
 	if routes[0].Scheme() == "https" {
 		line.addMissing("The router speaks plain HTTP to its clients, and must trust the certificate of --ssl-certfile: end TLS before it instead.")

@@ -60,30 +60,30 @@ func (w *workload) findAutoscaler() *Autoscaler {
 
 	scaler := scalers[0]
 	spec := scaler.get("spec")
-	a := &Autoscaler{
+	autoscaler := &Autoscaler{
 		At:          locationOf(scaler.yamlNode),
 		minReplicas: cmp.Or(spec.get("minReplicas").asCount(), 1),
 		maxReplicas: spec.get("maxReplicas").asCount(),
 	}
 	if scaler.kind == kedaKind {
 		const defaultMax = 100 // KEDA 2, scaledobject_types.go
-		a.minReplicas = spec.get("minReplicaCount").asCount()
-		a.maxReplicas = cmp.Or(spec.get("maxReplicaCount").asCount(), defaultMax)
+		autoscaler.minReplicas = spec.get("minReplicaCount").asCount()
+		autoscaler.maxReplicas = cmp.Or(spec.get("maxReplicaCount").asCount(), defaultMax)
 	}
 
 	switch countsServers := w.serversPerReplica == 1 && w.podsPerServer() == 1 && !w.hasNestedReplicas(); {
 	case !countsServers:
-		return &Autoscaler{At: a.At, NotModelled: errors.New("its replicas are not single servers")}
+		return &Autoscaler{At: autoscaler.At, NotModelled: errors.New("its replicas are not single servers")}
 	case len(scalers) > 1:
-		a.NotModelled = errors.New("the files have several for these servers")
+		autoscaler.NotModelled = errors.New("the files have several for these servers")
 	case scaler.kind != hpaKind && scaler.kind != kedaKind:
-		a.NotModelled = errOtherAutoscaler
+		autoscaler.NotModelled = errOtherAutoscaler
 	case w.role != "" && spec.containsMatch(pickerGauge):
-		a.NotModelled = errors.New("the endpoint picker's gauges cover the prefill and the decode pool together")
+		autoscaler.NotModelled = errors.New("the endpoint picker's gauges cover the prefill and the decode pool together")
 	default:
-		a.Settings, a.NotModelled = a.translate(scaler)
+		autoscaler.Settings, autoscaler.NotModelled = autoscaler.translate(scaler)
 	}
-	return a
+	return autoscaler
 }
 
 // hasNestedReplicas reports whether the workload's replica count lies deeper than the spec of its object.
@@ -291,16 +291,16 @@ func (q promQuery) isSimulated(metricType string) bool {
 
 // kedaTrigger reads a trigger of Prometheus.
 func kedaTrigger(item yamlNode) (t fleet.Trigger) {
-	data, kind := item.get("metadata"), cmp.Or(item.get("metricType").text(), "AverageValue")
+	metadata, metricType := item.get("metadata"), cmp.Or(item.get("metricType").text(), "AverageValue")
 	q := queryOf(item)
-	if item.get("type").text() != "prometheus" || !q.isSimulated(kind) {
+	if item.get("type").text() != "prometheus" || !q.isSimulated(metricType) {
 		return t
 	}
 	return fleet.Trigger{
 		Metric:              metricOf(q.gauge),
-		Threshold:           data.get("threshold").quantity(),
-		MetricType:          &kind,
-		ActivationThreshold: data.get("activationThreshold").quantity(),
+		Threshold:           metadata.get("threshold").quantity(),
+		MetricType:          &metricType,
+		ActivationThreshold: metadata.get("activationThreshold").quantity(),
 	}
 }
 

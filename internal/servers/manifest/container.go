@@ -36,14 +36,14 @@ var commandKeys = []string{"entrypoint", "command", "args"}
 func readContainers(set *objectSet) (containers []*container, err error) {
 	candidates := set.findMappings(mayStartServer)
 	if len(candidates) > maxContainers {
-		p := candidates[maxContainers]
-		return nil, p.doc.errorAt(p.offset(), errManyContainers)
+		mapping := candidates[maxContainers]
+		return nil, mapping.doc.errorAt(mapping.offset(), errManyContainers)
 	}
 
-	for _, p := range candidates {
-		c := readContainer(p)
-		if p.doc.variableBytes > maxExpansion {
-			return nil, p.doc.errorAt(p.offset(), errLongCommands)
+	for _, mapping := range candidates {
+		c := readContainer(mapping)
+		if mapping.doc.variableBytes > maxExpansion {
+			return nil, mapping.doc.errorAt(mapping.offset(), errLongCommands)
 		}
 		if c.Pools != nil || c.Routers != nil || c.err != nil {
 			containers = append(containers, c)
@@ -53,27 +53,27 @@ func readContainers(set *objectSet) (containers []*container, err error) {
 }
 
 // findMappings returns the mappings that pass a test, in the objects that may hold containers of their own.
-func (all *objectSet) findMappings(passes func(*nestedMapping) bool) (matches []*nestedMapping) {
-	for _, o := range all.objects {
+func (s *objectSet) findMappings(passes func(*nestedMapping) bool) (matches []*nestedMapping) {
+	for _, o := range s.objects {
 		if _, owned := o.ownerRef(); owned ||
 			slices.Contains(chartKinds, o.kind) ||
 			o.kind == "Secret" ||
 			o.kind == "ConfigMap" {
 			continue
 		}
-		(&nestedMapping{yamlNode: o.yamlNode, object: o}).walk(func(p *nestedMapping) {
-			if passes(p) {
-				matches = append(matches, p)
+		(&nestedMapping{yamlNode: o.yamlNode, object: o}).walk(func(mapping *nestedMapping) {
+			if passes(mapping) {
+				matches = append(matches, mapping)
 			}
 		})
 	}
 	return matches
 }
 
-func mayStartServer(p *nestedMapping) bool {
-	has := func(key string) bool { return p.get(key).exists() }
-	mentions := func(key string) bool { return p.get(key).containsMatch(servercmd.Mention) }
-	if isFrontend(p) {
+func mayStartServer(mapping *nestedMapping) bool {
+	has := func(key string) bool { return mapping.get(key).exists() }
+	mentions := func(key string) bool { return mapping.get(key).containsMatch(servercmd.Mention) }
+	if isFrontend(mapping) {
 		return true
 	}
 	if !slices.ContainsFunc(commandKeys, has) {
@@ -81,12 +81,12 @@ func mayStartServer(p *nestedMapping) bool {
 	}
 	return slices.ContainsFunc(commandKeys, mentions) ||
 		slices.ContainsFunc([]string{"image", "env", "environment"}, mentions) ||
-		p.get("image").containsMatch(pickerImage)
+		mapping.get("image").containsMatch(pickerImage)
 }
 
-func readContainer(p *nestedMapping) *container {
-	c := &container{nestedMapping: p, env: newExpander(p)}
-	c.image = c.env.expand(p.get("image")).String()
+func readContainer(mapping *nestedMapping) *container {
+	c := &container{nestedMapping: mapping, env: newExpander(mapping)}
+	c.image = c.env.expand(mapping.get("image")).String()
 
 	words, err := c.commandWords()
 	var parsed *fleetcmd.Script
@@ -107,21 +107,21 @@ func readContainer(p *nestedMapping) *container {
 
 	c.Script = *parsed
 	if pickerImage.MatchString(c.image) {
-		c.Routers = append(c.Routers, fleetcmd.EndpointPicker(p.get("image").word()))
+		c.Routers = append(c.Routers, fleetcmd.EndpointPicker(mapping.get("image").word()))
 	}
 
 	// A command that leads a server counts only if it names a model.
-	c.Pools = slices.DeleteFunc(c.Pools, func(p servercmd.Pool) bool {
-		return p.Command().Value("model") == "" && p.Servers > 0
+	c.Pools = slices.DeleteFunc(c.Pools, func(pool servercmd.Pool) bool {
+		return pool.Command().Value("model") == "" && pool.Servers > 0
 	})
 
 	mounts := c.mounts()
-	for _, p := range c.Pools {
-		for _, command := range p.Commands {
+	for _, pool := range c.Pools {
+		for _, command := range pool.Commands {
 			command.UnreadVariables = c.env.Open || c.env.importsSecret
 			command.FollowMounts(mounts)
 		}
-		if templateAction.MatchString(p.Command().Value("model")) {
+		if templateAction.MatchString(pool.Command().Value("model")) {
 			c.err = c.doc.errorAt(c.offset(), errTemplate)
 		}
 	}

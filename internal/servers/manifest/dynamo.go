@@ -44,10 +44,10 @@ func (m *nestedMapping) runsImplicitly(componentType string, program *regexp.Reg
 var frontendProgram = regexp.MustCompile(`(^|\s|-m)dynamo\.frontend(\s|$)`)
 
 // isFrontend reports whether a mapping is the container of a frontend that leaves its program to the operator.
-func isFrontend(p *nestedMapping) bool {
-	args := p.get("args").items()
+func isFrontend(mapping *nestedMapping) bool {
+	args := mapping.get("args").items()
 	hasOnlyFlags := args == nil || strings.HasPrefix(args[0].text(), "--")
-	return hasOnlyFlags && p.get("command").items() == nil && p.runsImplicitly("frontend", frontendProgram)
+	return hasOnlyFlags && mapping.get("command").items() == nil && mapping.runsImplicitly("frontend", frontendProgram)
 }
 
 // dynamoImage matches NVIDIA's images of a release, also in another registry.

@@ -323,13 +323,13 @@ func insertionPoint(
 
 // setServerCount sets the number of a pool's servers, and returns the number that the result has.
 func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int {
-	w := site.workloads[0]
-	offset := w.replicaOwner.offset()
+	first := site.workloads[0]
+	offset := first.replicaOwner.offset()
 
 	// Only the innermost count is edited. Each unit of it stands for the servers of one replica, times the outer
 	// counts.
-	serversPerUnit := w.serversPerReplica
-	for i, c := range w.replicaCounts {
+	serversPerUnit := first.serversPerReplica
+	for i, c := range first.replicaCounts {
 		if i == 0 {
 			offset = int(c.word.Home.From)
 		} else {
@@ -337,7 +337,7 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 		}
 	}
 
-	uncountable := w.leader().pool.Uncounted || w.replicaOwner.object.kind == "DaemonSet"
+	uncountable := first.leader().pool.Uncounted || first.replicaOwner.object.kind == "DaemonSet"
 	switch {
 	case site.Autoscaled && site.Autoscaler.IsPlanner:
 		minimumKey := strings.TrimPrefix(pool.Role+"_min_endpoint", "_")
@@ -350,15 +350,15 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 	case site.Autoscaled:
 		e.addManualStep(offset, "let the autoscaler keep at least %s", pluralServers(want, pool.Role))
 	case want == pool.Servers && !pool.Uncounted:
-	case w.replicaCounts == nil, len(site.workloads) > 1, w.hasSeparateWorkers,
+	case first.replicaCounts == nil, len(site.workloads) > 1, first.hasSeparateWorkers,
 		uncountable, serversPerUnit < 1 || want%serversPerUnit != 0:
 		e.addManualStep(offset, "run %s", pluralServers(want, pool.Role))
 	default:
-		e.setCount(w.replicaCounts[0], want/serversPerUnit*w.podsPerServer())
-		c := w.leader()
-		replicatesService := c.object.isCompose && want > 1
-		if replicatesService && (c.get("container_name").exists() || c.get("ports").exists()) {
-			e.addManualStep(c.offset(), "give each replica its own GPUs, port and container name")
+		e.setCount(first.replicaCounts[0], want/serversPerUnit*first.podsPerServer())
+		leader := first.leader()
+		replicatesService := leader.object.isCompose && want > 1
+		if replicatesService && (leader.get("container_name").exists() || leader.get("ports").exists()) {
+			e.addManualStep(leader.offset(), "give each replica its own GPUs, port and container name")
 		}
 		return want
 	}
@@ -416,9 +416,9 @@ func (w *workload) gpuCounts(site *Site) (counts []countField) {
 		counts = append(counts, m.gpuCounts()...)
 	}
 	if site.Pods > 1 {
-		w.replicaOwner.walk(func(p *nestedMapping) {
-			if p.inWorkerTemplate() {
-				counts = append(counts, lists.Filter(w.leader().env.gpuCounts(p), func(c countField) bool {
+		w.replicaOwner.walk(func(mapping *nestedMapping) {
+			if mapping.inWorkerTemplate() {
+				counts = append(counts, lists.Filter(w.leader().env.gpuCounts(mapping), func(c countField) bool {
 					return c.value == site.GPUsPerPod
 				})...)
 			}

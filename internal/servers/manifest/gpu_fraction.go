@@ -24,10 +24,10 @@ var (
 
 // gpuFractionCause says how the files give a container's servers less than a GPU each, or returns "". containers
 // holds all containers.
-func (c *container) gpuFractionCause(containers []*container) string {
-	for p := range c.selfAndAncestors {
+func (c *container) gpuFractionCause(allContainers []*container) string {
+	for mapping := range c.selfAndAncestors {
 		for _, section := range []string{"limits", "requests"} {
-			for key, value := range p.get("resources", section).entries() {
+			for key, value := range mapping.get("resources", section).entries() {
 				if pair := strings.ToLower(key + "=" + value.text()); fractionResource.MatchString(pair) &&
 					!fullGPUResource.MatchString(pair) {
 					return "the resource " + displayName(key)
@@ -51,7 +51,7 @@ func (c *container) gpuFractionCause(containers []*container) string {
 		}
 	}
 
-	if c.sharesDevices(containers) {
+	if c.sharesDevices(allContainers) {
 		return "one device for several servers"
 	}
 	return ""
@@ -93,7 +93,7 @@ func (c *container) deviceIDs(command *servercmd.Command) (ids []string) {
 
 // sharesDevices reports whether several servers need more GPUs than they have together: in a pod, or on
 // the devices that the services of a compose file name.
-func (c *container) sharesDevices(containers []*container) bool {
+func (c *container) sharesDevices(allContainers []*container) bool {
 	if !c.object.isCompose {
 		servers, neededGPUs := c.gpuDemand()
 		counts := c.gpuCounts()
@@ -104,7 +104,7 @@ func (c *container) sharesDevices(containers []*container) bool {
 	deviceIDs := c.deviceIDs(c.Pools[0].Command())
 	var servers, neededGPUs int
 	var availableIDs []string
-	for _, other := range containers {
+	for _, other := range allContainers {
 		// Services with profiles, or in other files, may be alternatives.
 		runTogether := other == c ||
 			(other.object.doc == c.object.doc &&

@@ -33,17 +33,17 @@ func isGPUCount(resource string) bool {
 }
 
 // gpuCounts returns the GPU limit and request of a mapping with "resources", or the count of a compose service.
-func (e *envExpander) gpuCounts(p *nestedMapping) (counts []countField) {
+func (e *envExpander) gpuCounts(mapping *nestedMapping) (counts []countField) {
 	for _, section := range []string{"limits", "requests"} {
-		for key, value := range p.get("resources", section).entries() {
+		for key, value := range mapping.get("resources", section).entries() {
 			if isGPUCount(key) {
 				counts = append(counts, e.parseCount(key, value))
 			}
 		}
 	}
 
-	for _, device := range append(p.get("deploy", "resources", "reservations", "devices").items(),
-		p.get("gpus").items()...) {
+	for _, device := range append(mapping.get("deploy", "resources", "reservations", "devices").items(),
+		mapping.get("gpus").items()...) {
 		if c := e.parseCount("count", device.get("count")); c.value > 0 {
 			counts = append(counts, c)
 		}
@@ -53,8 +53,8 @@ func (e *envExpander) gpuCounts(p *nestedMapping) (counts []countField) {
 
 // gpuCounts returns the counts of the container's GPUs. Custom resources may give them further out.
 func (c *container) gpuCounts() []countField {
-	for p := range c.selfAndAncestors {
-		if counts := c.env.gpuCounts(p); counts != nil {
+	for mapping := range c.selfAndAncestors {
+		if counts := c.env.gpuCounts(mapping); counts != nil {
 			return counts
 		}
 	}
@@ -109,26 +109,26 @@ var awsFamilies = map[string]string{
 // selectionOf reads one label of a node.
 func selectionOf(key string, value yamlNode) gpuSelection {
 	name := strings.ReplaceAll(strings.ToLower(value.text()), "_", "-")
-	s := gpuSelection{labelValue: value}
+	selection := gpuSelection{labelValue: value}
 	switch {
 	case machineLabel.MatchString(key):
 		family, size, _ := strings.Cut(strings.TrimPrefix(name, "ml."), ".")
-		s.gpu = awsFamilies[family]
-		s.isMachineType = size != "" || s.gpu == ""
-		return s
+		selection.gpu = awsFamilies[family]
+		selection.isMachineType = size != "" || selection.gpu == ""
+		return selection
 	case !productLabel.MatchString(key):
 		return gpuSelection{}
 	case name == "nvidia-tesla-a100": // GKE's name for the one with 40 GB
 		name = "a100-40gb"
 	case strings.HasSuffix(name, "v100"): // it has 16 or 32 GB
-		return s
+		return selection
 	}
 
 	// The suffix -mega marks GKE's H100 with a faster network.
 	if gpu, err := hardware.Find(strings.Replace(name, "-mega", "", 1)); err == nil {
-		s.gpu = gpu.Name
+		selection.gpu = gpu.Name
 	}
-	return s
+	return selection
 }
 
 // selectedGPU reads what the labels of the container's node say about its GPU.

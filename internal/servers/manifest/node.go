@@ -142,27 +142,27 @@ func (n yamlNode) word() script.Word {
 	if !n.isScalar() {
 		return script.Word{}
 	}
-	d := n.doc
-	if !d.chargeExpansion(len(n.raw.Value)) {
+	doc := n.doc
+	if !doc.chargeExpansion(len(n.raw.Value)) {
 		return script.Unknown("")
 	}
 
 	from := n.offset()
-	valueFrom := from + len(anchorAndTag.FindString(d.text[from:d.to]))
-	spans, to := alignScalar(d.text[:d.to], valueFrom, n.raw.Value, n.raw.Style)
+	valueFrom := from + len(anchorAndTag.FindString(doc.text[from:doc.to]))
+	spans, to := alignScalar(doc.text[:doc.to], valueFrom, n.raw.Value, n.raw.Style)
 	w := script.Written(n.raw.Value, spans)
 	w.Home = newSpan(from, to)
 	if n.raw.Style == 0 && n.raw.Tag == "!!str" {
-		d.unquotedStrings[newSpan(valueFrom, to)] = true
+		doc.unquotedStrings[newSpan(valueFrom, to)] = true
 	}
 
 	// The value of an alias is written at its anchor, but used where the alias stands.
 	if n.alias != nil {
-		from = d.offset(n.alias.Line, n.alias.Column)
+		from = doc.offset(n.alias.Line, n.alias.Column)
 		home := newSpan(from, from+1+len(n.alias.Value))
 		w = w.Through(script.Written("*", []script.Span{home}))
 		w.Home = home
-		d.unquotedStrings[home] = n.raw.Tag == "!!str"
+		doc.unquotedStrings[home] = n.raw.Tag == "!!str"
 	}
 	return w
 }

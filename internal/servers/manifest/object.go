@@ -56,25 +56,25 @@ func readObjects(s *sourceText) (*objectSet, error) {
 }
 
 // addDocument adds the objects of a document.
-func (all *objectSet) addDocument(root yamlNode) error {
+func (s *objectSet) addDocument(root yamlNode) error {
 	kind := root.get("kind").text()
 	switch {
 	case strings.HasSuffix(kind, "List") && root.get("items").exists():
 		for _, item := range root.get("items").items() {
-			if err := all.addDocument(item); err != nil {
+			if err := s.addDocument(item); err != nil {
 				return err
 			}
 		}
 	case kind != "":
 		metadata := root.get("metadata")
-		all.insert(&manifestObject{
+		s.insert(&manifestObject{
 			yamlNode: root,
 			objectID: objectID{kind, metadata.get("namespace").text(), metadata.get("name").text()},
 		})
 	case root.get("services").isMapping():
 		for name, service := range root.get("services").entries() {
 			if service.isMapping() && !strings.HasPrefix(name, "x-") {
-				all.insert(&manifestObject{
+				s.insert(&manifestObject{
 					yamlNode:       service,
 					objectID:       objectID{kind: composeKind, name: name},
 					isCompose:      true,
@@ -88,12 +88,12 @@ func (all *objectSet) addDocument(root yamlNode) error {
 	return nil
 }
 
-func (all *objectSet) insert(o *manifestObject) {
-	o.allObjects = all
-	all.objects = append(all.objects, o)
-	all.byID[o.objectID] = o
+func (s *objectSet) insert(o *manifestObject) {
+	o.allObjects = s
+	s.objects = append(s.objects, o)
+	s.byID[o.objectID] = o
 	if o.kind == "ConfigMap" && o.name != "" {
-		all.configMaps[o.name] = append(all.configMaps[o.name], o)
+		s.configMaps[o.name] = append(s.configMaps[o.name], o)
 	}
 }
 
@@ -155,20 +155,20 @@ func (o *manifestObject) checkSingleDefinition() error {
 var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "ApplicationSet", "Kustomization"}
 
 // noServerError says why the files hold no server, and how to get some that do.
-func (all *objectSet) noServerError() error {
-	startsTRTLLM := func(p *nestedMapping) bool {
+func (s *objectSet) noServerError() error {
+	startsTRTLLM := func(mapping *nestedMapping) bool {
 		return slices.ContainsFunc(commandKeys, func(key string) bool {
-			return p.get(key).containsMatch(servercmd.TRTLLMProgram)
+			return mapping.get(key).containsMatch(servercmd.TRTLLMProgram)
 		})
 	}
-	if servers := all.findMappings(startsTRTLLM); servers != nil {
+	if servers := s.findMappings(startsTRTLLM); servers != nil {
 		return servers[0].doc.errorAt(servers[0].offset(), servercmd.ErrUnreadTRTLLM)
 	}
 
-	first := all.objects[0]
+	first := s.objects[0]
 	err := usererr.New("no command starts vLLM or SGLang with a model").At(first.doc.fileLine(first.offset()))
 	switch {
-	case slices.ContainsFunc(all.objects, func(o *manifestObject) bool {
+	case slices.ContainsFunc(s.objects, func(o *manifestObject) bool {
 		return slices.Contains(chartKinds, o.kind)
 	}):
 		return err.Remedy(`Give the output of "helm template" or "kustomize build".`)

@@ -16,15 +16,15 @@ import (
 var PlannerProgram = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?(dynamo\.planner|planner_sla)\b`)
 
 // startsPlanner reports whether a mapping is a container that runs the Planner.
-func startsPlanner(p *nestedMapping) bool {
-	namesPlanner := func(key string) bool { return p.get(key).containsMatch(PlannerProgram) }
-	return slices.ContainsFunc(commandKeys, namesPlanner) || p.runsImplicitly("planner", PlannerProgram)
+func startsPlanner(mapping *nestedMapping) bool {
+	namesPlanner := func(key string) bool { return mapping.get(key).containsMatch(PlannerProgram) }
+	return slices.ContainsFunc(commandKeys, namesPlanner) || mapping.runsImplicitly("planner", PlannerProgram)
 }
 
 // planners returns the containers that run a Planner.
-func (all *objectSet) planners() (planners []*container) {
-	for _, p := range all.findMappings(startsPlanner) {
-		c := &container{nestedMapping: p, env: newExpander(p)}
+func (s *objectSet) planners() (planners []*container) {
+	for _, mapping := range s.findMappings(startsPlanner) {
+		c := &container{nestedMapping: mapping, env: newExpander(mapping)}
 		counts, _ := c.replicaCounts()
 		if isOff := len(counts) > 0 && counts[0].value == 0; !isOff {
 			planners = append(planners, c)
@@ -42,8 +42,8 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 
 	candidates := set.planners()
 	planners := lists.Filter(candidates, func(c *container) bool { return sharesObject(c, chosen) })
-	standsApart := planners == nil
-	if standsApart && d.Pools[0].Command().IsDynamo() {
+	isInOtherObject := planners == nil
+	if isInOtherObject && d.Pools[0].Command().IsDynamo() {
 		planners = lists.Filter(candidates, func(c *container) bool {
 			return !sharesObject(c, servers) && c.object.mayShareNamespace(chosen[0].object)
 		})
@@ -63,25 +63,25 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 	if version.isBefore(1, 1) {
 		err = fmt.Errorf("that of version %s has other rules than the simulated one of 1.6.1", version)
 	}
-	if len(planners) > 1 || (standsApart && len(chosen) < len(servers)) {
+	if len(planners) > 1 || (isInOtherObject && len(chosen) < len(servers)) {
 		err = errors.New("the files do not show which servers it scales")
 	}
 
-	a := &Autoscaler{At: locationOf(planners[0].yamlNode), IsPlanner: true}
+	autoscaler := &Autoscaler{At: locationOf(planners[0].yamlNode), IsPlanner: true}
 	if version.isBefore(1, 6) {
-		a.OlderVersion = version.String()
+		autoscaler.OlderVersion = version.String()
 	}
 	for _, site := range d.Sites {
 		err = cmp.Or(err, site.plannerObstacle())
 		site.Autoscaled = true
-		site.Autoscaler = a
+		site.Autoscaler = autoscaler
 	}
 
 	if err == nil {
-		err = a.translatePlanner(config, len(d.Pools))
+		err = autoscaler.translatePlanner(config, len(d.Pools))
 	}
 	if err != nil {
-		a.NotModelled = fmt.Errorf("it is Dynamo's Planner, and %w", err)
+		autoscaler.NotModelled = fmt.Errorf("it is Dynamo's Planner, and %w", err)
 	}
 }
 

@@ -70,14 +70,14 @@ func (o *manifestObject) isProxyFor(servers []*workload) bool {
 // reports whether there is one.
 func (d *Deployment) findProxy(site *Site) bool {
 	first := site.workloads[0]
-	isApart := func(w *workload) bool {
+	cannotShareProxy := func(w *workload) bool {
 		return !w.leader().object.isCompose ||
 			w.command().ServedName() != first.command().ServedName()
 	}
 	proxies := lists.Filter(first.leader().object.allObjects.objects, func(o *manifestObject) bool {
 		return o.isProxyFor(site.workloads)
 	})
-	if proxies == nil || slices.ContainsFunc(site.workloads, isApart) {
+	if proxies == nil || slices.ContainsFunc(site.workloads, cannotShareProxy) {
 		return false
 	}
 

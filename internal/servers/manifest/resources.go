@@ -93,19 +93,19 @@ func (e *editor) addHostCacheSteps(c *container, server *servercmd.Command, cach
 var rayGPUs = regexp.MustCompile(`num-gpus\b`)
 
 // addResourceSteps adds the steps that give a changed server what its flags need besides the pod's GPUs.
-func (e *editor) addResourceSteps(site *Site, t Target, before, after *servercmd.Command) {
-	w := site.workloads[0]
-	leader := w.leader()
+func (e *editor) addResourceSteps(site *Site, target Target, before, after *servercmd.Command) {
+	first := site.workloads[0]
+	leader := first.leader()
 	gpusPerPod := (after.GPUs() + site.Pods - 1) / site.Pods
 	grows := after.GPUs() > before.GPUs()
 
-	for _, n := range t.Needs {
+	for _, n := range target.Needs {
 		if n.Variable != "" && !before.Meets(n) {
 			e.addManualStep(leader.offset(), "set the variable %s to %s", n.Variable, n.Value)
 		}
 	}
-	if t.HostGiB > 0 && (grows || slices.ContainsFunc(t.Changes, servercmd.Change.SizesHostCache)) {
-		e.addHostCacheSteps(leader.container, after, t.HostGiB/float64(site.Pods))
+	if target.HostGiB > 0 && (grows || slices.ContainsFunc(target.Changes, servercmd.Change.SizesHostCache)) {
+		e.addHostCacheSteps(leader.container, after, target.HostGiB/float64(site.Pods))
 	}
 
 	// The workers of vLLM talk through a ring of 160 MiB (ShmRingBuffer), and NCCL uses /dev/shm too.
@@ -117,7 +117,7 @@ func (e *editor) addResourceSteps(site *Site, t Target, before, after *servercmd
 			"give the container 1 GiB or more of /dev/shm, which a server on several GPUs needs")
 	}
 
-	if from := w.replicaOwner.offset(); grows && w.replicaOwner.containsMatch(rayGPUs) {
+	if from := first.replicaOwner.offset(); grows && first.replicaOwner.containsMatch(rayGPUs) {
 		if match := rayGPUs.FindStringIndex(e.source.text[from:]); match != nil {
 			from += match[0]
 		}

@@ -37,18 +37,18 @@ type File struct {
 
 // Open reads a file, or standard input for "-".
 func Open(path string) (File, error) {
-	f := File{Name: "standard input"}
+	file := File{Name: "standard input"}
 	if path != "-" {
-		f.Name = path
+		file.Name = path
 	}
 
 	stream, err := input.Stream(path)
 	if err != nil {
-		return f, err
+		return file, err
 	}
 	defer stream.Close()
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return f, usererr.New("%s is a folder, not a file", f.Name).
+		return file, usererr.New("%s is a folder, not a file", file.Name).
 			Remedy(`Name a manifest in it, or give the output of "helm template" or "kustomize build".`)
 	}
 
@@ -58,16 +58,16 @@ func Open(path string) (File, error) {
 	hasBOM := string(head) == byteOrderMark
 	r, err := textfile.NewReader(buffered)
 	if err == nil {
-		f.Text, err = io.ReadAll(io.LimitReader(r, MaxSize+1))
+		file.Text, err = io.ReadAll(io.LimitReader(r, MaxSize+1))
 	}
 	if err != nil {
-		return f, fmt.Errorf("%s: %w", f.Name, err)
+		return file, fmt.Errorf("%s: %w", file.Name, err)
 	}
 
 	if hasBOM {
-		f.Text = append([]byte(byteOrderMark), f.Text...)
+		file.Text = append([]byte(byteOrderMark), file.Text...)
 	}
-	return f, nil
+	return file, nil
 }
 
 // sourceText is the text of all files as one stream of YAML documents. A [script.Span] is a range of it.
@@ -93,7 +93,7 @@ type fileExtent struct {
 }
 
 func newSource(files []File) (*sourceText, error) {
-	s := &sourceText{unquotedStrings: map[script.Span]bool{}, visitedScalars: map[*yaml.Node]bool{}}
+	source := &sourceText{unquotedStrings: map[script.Span]bool{}, visitedScalars: map[*yaml.Node]bool{}}
 	var joined strings.Builder
 	size := 0
 	for i, f := range files {
@@ -107,8 +107,8 @@ func newSource(files []File) (*sourceText, error) {
 		// document.
 		text, hasBOM := bytes.CutPrefix(f.Text, []byte(byteOrderMark))
 		if i == 0 {
-			s.hasBOM = hasBOM
-			s.usesCRLF = 2*bytes.Count(f.Text, []byte("\r\n")) > bytes.Count(f.Text, []byte("\n"))
+			source.hasBOM = hasBOM
+			source.usesCRLF = 2*bytes.Count(f.Text, []byte("\r\n")) > bytes.Count(f.Text, []byte("\n"))
 		} else if strings.HasSuffix(joined.String(), "\n") {
 			joined.WriteString("---\n")
 		} else {
@@ -117,11 +117,11 @@ func newSource(files []File) (*sourceText, error) {
 
 		from := joined.Len()
 		joined.Write(textfile.RepairYAML(textfile.Clean(text)))
-		s.files = append(s.files, fileExtent{f.Name, from, joined.Len()})
+		source.files = append(source.files, fileExtent{f.Name, from, joined.Len()})
 	}
 
-	s.text = joined.String()
-	return s, nil
+	source.text = joined.String()
+	return source, nil
 }
 
 // locate returns the file and the line of an offset.
@@ -174,20 +174,20 @@ func (s *sourceText) parseDocuments(f fileExtent) (roots []yamlNode, err error) 
 
 	var firstSkippedErr error
 	for i, from := range starts {
-		d := &yamlDocument{sourceText: s, from: from, to: f.to}
+		doc := &yamlDocument{sourceText: s, from: from, to: f.to}
 		if i+1 < len(starts) {
-			d.to = starts[i+1]
+			doc.to = starts[i+1]
 		}
-		if !strings.Contains(s.text[d.from:d.to], ":") { // it holds no mapping
+		if !strings.Contains(s.text[doc.from:doc.to], ":") { // it holds no mapping
 			continue
 		}
 
-		root, parseErr := d.parse()
+		root, parseErr := doc.parse()
 		if s.anchorBytes > maxExpansion {
-			return nil, s.errorAt(d.from, errLargeAnchors)
+			return nil, s.errorAt(doc.from, errLargeAnchors)
 		}
 		switch {
-		case parseErr != nil && serverMention.MatchString(s.text[d.from:d.to]):
+		case parseErr != nil && serverMention.MatchString(s.text[doc.from:doc.to]):
 			return nil, parseErr
 		case parseErr != nil && firstSkippedErr == nil:
 			firstSkippedErr = parseErr

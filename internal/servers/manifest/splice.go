@@ -43,7 +43,7 @@ func (s *sourceText) applySplices(splices []splice) (text string, ok bool) {
 
 // replacement returns the splice that gives a word another value: where that stands, which may be in a
 // variable, or else where the word is used.
-func (s *sourceText) replacement(w script.Word, value string, atUse bool) (p splice, ok bool) {
+func (s *sourceText) replacement(w script.Word, value string, atUse bool) (edit splice, ok bool) {
 	span := w.Written()
 	if atUse || span.To == 0 {
 		span = w.Used()

@@ -40,47 +40,47 @@ var (
 
 // findUnread lists what may bear on the capacity of the chosen servers, and was not visited in reading them.
 func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
-	u := &d.Unread
+	unread := &d.Unread
 	for _, c := range chosen {
-		u.addResources(c)
-		u.addUnvisitedNumbers(c)
+		unread.addResources(c)
+		unread.addUnvisitedNumbers(c)
 	}
 
-	for _, o := range set.objects {
-		_, owned := o.ownerRef()
-		isRead := func(c *container) bool { return c.object == o || slices.Contains(c.object.dependencies, o) }
-		isPicker := o.kind != "CustomResourceDefinition" && o.containsMatch(pickerConfig)
-		isScaler := o.kind == kedaKind || o.kind == hpaKind
-		if (isPicker || isScaler) && o.containsMatch(flowControl) {
-			u.add(true, "the endpoint picker's flow control")
+	for _, obj := range set.objects {
+		_, owned := obj.ownerRef()
+		isRead := func(c *container) bool { return c.object == obj || slices.Contains(c.object.dependencies, obj) }
+		isPicker := obj.kind != "CustomResourceDefinition" && obj.containsMatch(pickerConfig)
+		isScaler := obj.kind == kedaKind || obj.kind == hpaKind
+		if (isPicker || isScaler) && obj.containsMatch(flowControl) {
+			unread.add(true, "the endpoint picker's flow control")
 		}
 
 		switch {
 		case isPicker:
-			u.Picker = o.doc.fileLine(o.offset())
-			u.PickerHasAffinity = o.pickerFile().containsMatch(affinityFilter)
-		case o.get("spec", "sessionAffinity").text() == "ClientIP":
-			u.add(true, "sessionAffinity of a Service")
-		case o.kind == "ConfigMap" && !slices.ContainsFunc(d.containers, isRead): // it may configure a gateway
-			u.addLimitsAndTimeouts("", o.get("data"))
-		case owned, o.kind == "InferencePool", inertKind.MatchString(o.kind), slices.ContainsFunc(d.containers, isRead):
-		case o.isCompose:
-			u.add(false, "services."+displayName(o.name))
-			for _, file := range o.inlineConfigs() {
-				u.addLimitsAndTimeouts("", file)
+			unread.Picker = obj.doc.fileLine(obj.offset())
+			unread.PickerHasAffinity = obj.pickerFile().containsMatch(affinityFilter)
+		case obj.get("spec", "sessionAffinity").text() == "ClientIP":
+			unread.add(true, "sessionAffinity of a Service")
+		case obj.kind == "ConfigMap" && !slices.ContainsFunc(d.containers, isRead): // it may configure a gateway
+			unread.addLimitsAndTimeouts("", obj.get("data"))
+		case owned, obj.kind == "InferencePool", inertKind.MatchString(obj.kind), slices.ContainsFunc(d.containers, isRead):
+		case obj.isCompose:
+			unread.add(false, "services."+displayName(obj.name))
+			for _, file := range obj.inlineConfigs() {
+				unread.addLimitsAndTimeouts("", file)
 			}
 		default:
-			u.add(limitingKind.MatchString(o.kind), "kind "+displayName(o.kind))
-			if o.kind != "CustomResourceDefinition" {
-				u.addLimitsAndTimeouts("", o.get("spec"))
+			unread.add(limitingKind.MatchString(obj.kind), "kind "+displayName(obj.kind))
+			if obj.kind != "CustomResourceDefinition" {
+				unread.addLimitsAndTimeouts("", obj.get("spec"))
 			}
 		}
 
-		for key, value := range o.get("metadata", "annotations").entries() {
+		for key, value := range obj.get("metadata", "annotations").entries() {
 			if limitingField.MatchString(key) {
-				u.add(true, displayName(key))
+				unread.add(true, displayName(key))
 			} else if timeoutField.MatchString(key) {
-				u.addLimitsAndTimeouts(key, value)
+				unread.addLimitsAndTimeouts(key, value)
 			}
 		}
 	}
@@ -152,11 +152,11 @@ func (u *Unread) addResources(c *container) {
 
 // addUnvisitedNumbers adds the numbers in a container and in the mappings around it that no lookup has visited.
 func (u *Unread) addUnvisitedNumbers(c *container) {
-	for p := range c.selfAndAncestors {
-		for key, value := range p.entries() {
+	for mapping := range c.selfAndAncestors {
+		for key, value := range mapping.entries() {
 			isLimit := key == "cpus" || key == "mem_limit"
 			if value.quantity() > 0 &&
-				!p.doc.visitedScalars[value.raw] &&
+				!mapping.doc.visitedScalars[value.raw] &&
 				!inertField.MatchString(key) &&
 				!isLimit {
 				u.add(limitingField.MatchString(key), displayName(key))

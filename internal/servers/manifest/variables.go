@@ -100,23 +100,23 @@ func (e *envExpander) interpolateWithin(w script.Word, depth int) script.Word {
 			return e.valueOf(m[1]), len(m[0])
 		}
 
-		m := bracedReference.FindStringSubmatch(text)
-		if m == nil {
+		match := bracedReference.FindStringSubmatch(text)
+		if match == nil {
 			return script.Word{}, 0
 		}
-		name, operator := m[1], m[2][len(m[2])-1]
+		name, operator := match[1], match[2][len(match[2])-1]
 		if operator == '}' {
-			return e.valueOf(name), len(m[0])
+			return e.valueOf(name), len(match[0])
 		}
 
 		// The remaining forms have an operand: "-" gives a default, "+" an alternative, and "?" an error message.
 		end := closingBrace(text)
 		e.chargeExpansion(end)
 		value, isSet := e.Values[name]
-		emptyCountsAsUnset := m[2][0] == ':'
+		emptyCountsAsUnset := match[2][0] == ':'
 		isSet = isSet && !e.isCompose && (value.Text() != "" || !emptyCountsAsUnset) // compose looks on the host
 
-		switch operand := rest.Slice(len(m[0]), end); {
+		switch operand := rest.Slice(len(match[0]), end); {
 		case end == len(text), depth == maxNesting, e.Open && !e.isCompose && !isSet:
 			return script.Unknown(name), min(end+1, len(text))
 		case operator == '?', operator == '-' && isSet:
@@ -190,9 +190,9 @@ func newExpander(container *nestedMapping) *envExpander {
 	}
 
 	// Custom resources also set variables for all their containers. The innermost definition is read last, and wins.
-	for _, p := range slices.Backward(slices.Collect(container.selfAndAncestors)) {
-		e.defineVariables(container.object, p.get("envs"))
-		e.defineVariables(container.object, p.get("env"))
+	for _, mapping := range slices.Backward(slices.Collect(container.selfAndAncestors)) {
+		e.defineVariables(container.object, mapping.get("envs"))
+		e.defineVariables(container.object, mapping.get("env"))
 	}
 	return e
 }

@@ -46,11 +46,11 @@ func (c *container) replicaCounts() (counts []countField, owner *nestedMapping) 
 		return counts, c.nestedMapping
 	}
 
-	for p := range c.selfAndAncestors {
+	for mapping := range c.selfAndAncestors {
 		if counts == nil {
-			owner = p
+			owner = mapping
 		}
-		if n := p.get("replicas"); n.isScalar() {
+		if n := mapping.get("replicas"); n.isScalar() {
 			counts = append(counts, c.env.parseCount("replicas", n))
 		}
 	}
@@ -122,41 +122,41 @@ func workloadsOf(containers []*container) (workloads []*workload) {
 	// The leaders come first, so that their workloads exist when the workers look for them.
 	members := slices.Concat(leaders, workers)
 	for i, role := range memberRoles(members) {
-		m := members[i]
-		replicas, owner := m.replicaCounts()
-		signature := m.pool.Command().Signature()
+		member := members[i]
+		replicas, owner := member.replicaCounts()
+		signature := member.pool.Command().Signature()
 
 		// A member joins a workload of its role under the same replica count. One whose flags make it a worker may also
 		// join a workload elsewhere that has the same settings.
 		hasSameOwner := func(w *workload) bool {
 			return w.replicaOwner.raw == owner.raw && w.replicaOwner.object == owner.object
 		}
-		j := slices.IndexFunc(workloads, func(w *workload) bool {
+		index := slices.IndexFunc(workloads, func(w *workload) bool {
 			return w.role == role &&
 				hasSameOwner(w) &&
-				(m.isWorker() || w.command().Signature() == signature)
+				(member.isWorker() || w.command().Signature() == signature)
 		})
-		if j < 0 && m.pool.Servers == 0 {
-			j = slices.IndexFunc(workloads, func(w *workload) bool {
+		if index < 0 && member.pool.Servers == 0 {
+			index = slices.IndexFunc(workloads, func(w *workload) bool {
 				return w.role == role && w.command().Signature() == signature
 			})
 		}
-		if j < 0 {
+		if index < 0 {
 			workloads = append(workloads, &workload{
 				role:              role,
-				members:           []workloadMember{m},
+				members:           []workloadMember{member},
 				replicaCounts:     replicas,
 				replicaOwner:      owner,
-				serversPerReplica: max(1, m.pool.Servers),
+				serversPerReplica: max(1, member.pool.Servers),
 			})
 			continue
 		}
 
-		w := workloads[j]
-		w.members = append(w.members, m)
+		w := workloads[index]
+		w.members = append(w.members, member)
 		w.hasSeparateWorkers = w.hasSeparateWorkers || !hasSameOwner(w)
-		if m.parent != nil && m.parent == w.leader().parent && m.key == "containers" { // another server in the same pod
-			w.serversPerReplica += m.pool.Servers
+		if member.parent != nil && member.parent == w.leader().parent && member.key == "containers" { // another server in the same pod
+			w.serversPerReplica += member.pool.Servers
 		}
 	}
 	return workloads

@@ -100,20 +100,20 @@ func (d aiperfData) images() Images {
 }
 
 // prefixReuse reads the prefixes and the repeats of prompts with a mean length.
-func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
+func (d aiperfData) prefixReuse(meanInput float64) (reuse prefixReuse) {
 	const currentPath, legacyPath = "prefix_prompts.", "prompt.prefix_prompt."
-	r.repeats = promptRepeats{
+	reuse.repeats = promptRepeats{
 		numPrompts: positiveInt(d.Result, "entries", "conversation.num_dataset_entries"),
 		sampling:   d.Get("sampling").Str,
 	}
 	if d.isSynthetic {
-		r.repeats.numPrompts = cmp.Or(r.repeats.numPrompts, 100)
+		reuse.repeats.numPrompts = cmp.Or(reuse.repeats.numPrompts, 100)
 	}
 	if d.isSynthetic && d.isLegacy {
-		r.repeats.sampling = cmp.Or(d.Get("dataset_sampling_strategy").Str, "shuffle")
+		reuse.repeats.sampling = cmp.Or(d.Get("dataset_sampling_strategy").Str, "shuffle")
 	}
 	if max(d.mean("turns"), d.mean("conversation.turn")) > 1 {
-		r.sharingDataSet = multiTurnDataSet
+		reuse.sharingDataSet = multiTurnDataSet
 	}
 
 	// The length of a verbatim system prompt is not stated. It is what the measured input has beyond the configured
@@ -122,39 +122,39 @@ func (d aiperfData) prefixReuse(meanInput float64) (r prefixReuse) {
 	verbatim := enabledOptions(d.Result, "system_prompt", "system_prompt_file")
 	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 &&
 		userTokens > 0 &&
-		r.sharingDataSet == "" &&
+		reuse.sharingDataSet == "" &&
 		!d.images().inDataSet {
 		systemTokens = max(0, int(min(meanInput, maxCallTokens))-userTokens-d.mean(currentPath+"user_context_length"))
 	} else {
-		r.unmodelledSharing = append(r.unmodelledSharing, verbatim...)
+		reuse.unmodelledSharing = append(reuse.unmodelledSharing, verbatim...)
 	}
 
-	r.prefixTokens = systemTokens
-	r.numPrefixes = positiveInt(d.Result, currentPath+"pool_size", legacyPath+"pool_size")
-	if r.numPrefixes > 0 {
-		r.prefixTokens = positiveInt(d.Result, currentPath+"length", legacyPath+"length")
+	reuse.prefixTokens = systemTokens
+	reuse.numPrefixes = positiveInt(d.Result, currentPath+"pool_size", legacyPath+"pool_size")
+	if reuse.numPrefixes > 0 {
+		reuse.prefixTokens = positiveInt(d.Result, currentPath+"length", legacyPath+"length")
 	}
 
 	// A marker ends what conversations share (_apply_cache_bust). One at the end of the first turn changes no hit.
 	switch bust := d.cacheBust(); {
 	case bust == "system_prefix":
-		r = prefixReuse{sharingDataSet: r.sharingDataSet, bustsCache: true}
+		reuse = prefixReuse{sharingDataSet: reuse.sharingDataSet, bustsCache: true}
 	case bust == "first_turn_prefix", bust == "system_suffix" && systemTokens+len(verbatim) > 0:
-		r = prefixReuse{
-			sharingDataSet:    r.sharingDataSet,
+		reuse = prefixReuse{
+			sharingDataSet:    reuse.sharingDataSet,
 			bustsCache:        true,
 			prefixTokens:      systemTokens,
-			unmodelledSharing: r.unmodelledSharing,
+			unmodelledSharing: reuse.unmodelledSharing,
 		}
 	}
 
 	if name := cmp.Or(d.Get("format").Str, d.Get("dataset").Str, d.Get("custom_dataset_type").Str); aiperfTraces.MatchString(name) {
-		r.unmodelledSharing = append(r.unmodelledSharing, "the data set "+name)
+		reuse.unmodelledSharing = append(reuse.unmodelledSharing, "the data set "+name)
 	}
 	if source := d.Get("images.source").Str; source != "" && source != "noise" {
-		r.unmodelledSharing = append(r.unmodelledSharing, "images.source")
+		reuse.unmodelledSharing = append(reuse.unmodelledSharing, "images.source")
 	}
-	return r
+	return reuse
 }
 
 // aiperfSummary returns the summary that AIPerf wrote beside its file of requests, with the entry of the data set

@@ -20,11 +20,11 @@ const (
 
 // clockStepMs returns the resolution of the clock: the largest of 1 s, 100 ms and 10 ms of which nine in ten of the
 // known times are multiples, or else 0. Times that are all equal count only as evidence of whole seconds.
-func (c *timeSet) clockStepMs(valueOf func(Times) float64) float64 {
+func (s *timeSet) clockStepMs(valueOf func(Times) float64) float64 {
 	const minRequests = 10
-	numRequests := len(c.times) + c.numUntimed // A time below one step was logged as 0.
+	numRequests := len(s.times) + s.numUntimed // A time below one step was logged as 0.
 	var knownMs []float64
-	for _, t := range c.times {
+	for _, t := range s.times {
 		if valueOf(t) > 0 {
 			knownMs = append(knownMs, valueOf(t))
 		}
@@ -54,25 +54,25 @@ type clockCoarseness struct {
 	stepMs          float64
 }
 
-func (c *timeSet) coarseness() clockCoarseness {
-	ttftStepMs := c.clockStepMs(func(t Times) float64 { return t.TTFTMs })
-	e2eStepMs := c.clockStepMs(func(t Times) float64 { return t.E2EMs })
+func (s *timeSet) coarseness() clockCoarseness {
+	ttftStepMs := s.clockStepMs(func(t Times) float64 { return t.TTFTMs })
+	e2eStepMs := s.clockStepMs(func(t Times) float64 { return t.E2EMs })
 	stepMs := max(ttftStepMs, e2eStepMs)
 	if stepMs == 0 {
 		return clockCoarseness{}
 	}
 
-	medians := Quantiles(c.times, 0.5)
-	decodeMs := quantile(c.times, 0.5, func(t Times) float64 { return t.E2EMs - t.TTFTMs })
+	medians := Quantiles(s.times, 0.5)
+	decodeMs := quantile(s.times, 0.5, func(t Times) float64 { return t.E2EMs - t.TTFTMs })
 	numStreamed := 0
-	for _, t := range c.times {
+	for _, t := range s.times {
 		if t.TPOTMs > 0 {
 			numStreamed++
 		}
 	}
 
 	isTTFTCoarse := medians.TTFTMs < minTTFTSteps*ttftStepMs
-	mostlyZero := isTTFTCoarse && 2*numStreamed < len(c.times) // Only the slow requests still have a TPOT.
+	mostlyZero := isTTFTCoarse && 2*numStreamed < len(s.times) // Only the slow requests still have a TPOT.
 	return clockCoarseness{
 		isTTFTCoarse,
 		decodeMs < minDecodeSteps*stepMs || mostlyZero,

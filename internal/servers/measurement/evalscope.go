@@ -35,36 +35,36 @@ func (e evalScopeSummary) number(keys ...string) float64 {
 
 // parseEvalScope reads a summary of evalscope, which has only means. A rate or a concurrency without a limit is −1.
 func parseEvalScope(v gjson.Result) benchmarkResult {
-	e := evalScopeSummary{}
+	summary := evalScopeSummary{}
 	for key, value := range v.ForEach {
-		e[strings.ToLower(key.Str)] = value
+		summary[strings.ToLower(key.Str)] = value
 	}
 
-	output := e.field("avg output tokens", "average output tokens per request")
+	output := summary.field("avg output tokens", "average output tokens per request")
 	r := benchmarkResult{
-		numCompleted:  positiveInt(e.field("success requests", "succeed requests"), "@this"),
+		numCompleted:  positiveInt(summary.field("success requests", "succeed requests"), "@this"),
 		hasFixedCount: true,
 		readSettings:  readEvalScopeSettings,
 	}
-	r.numFailed = max(0, positiveInt(e.field("total requests"), "@this")-r.numCompleted)
-	r.inputLen.mean = e.number("avg input tokens", "average input tokens per request")
+	r.numFailed = max(0, positiveInt(summary.field("total requests"), "@this")-r.numCompleted)
+	r.inputLen.mean = summary.number("avg input tokens", "average input tokens per request")
 	r.outputLen.mean = positiveNumber(output, "@this")
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(output)
 
-	seconds := cmp.Or(e.number("test duration (s)", "time taken for tests (s)"), math.Inf(1))
+	seconds := cmp.Or(summary.number("test duration (s)", "time taken for tests (s)"), math.Inf(1))
 	r.outputRate = r.outputLen.mean * float64(r.numCompleted) / seconds
 	r.pace = Pace{
-		Rate:        e.number("request rate (req/s)"),
-		Concurrency: positiveInt(e.field("concurrency", "number of concurrency"), "@this"),
+		Rate:        summary.number("request rate (req/s)"),
+		Concurrency: positiveInt(summary.field("concurrency", "number of concurrency"), "@this"),
 	}
-	r.reuse.cachedFraction = e.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
-	r.drafts = newDrafts(0, e.number("avg decoded tok/iter", "decoded tok/iter",
+	r.reuse.cachedFraction = summary.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
+	r.drafts = newDrafts(0, summary.number("avg decoded tok/iter", "decoded tok/iter",
 		"average decoded tokens per iter (tok/iter)"))
 
 	meansMs := map[string]float64{
-		"ttft": cmp.Or(e.number("avg ttft (ms)", "ttft (ms)"), 1000*e.number("average time to first token (s)")),
-		"tpot": e.number("avg tpot (ms)", "tpot (ms)"), // versions that state it in seconds keep only two digits
-		"e2e":  1000 * e.number("avg latency (s)", "average latency (s)"),
+		"ttft": cmp.Or(summary.number("avg ttft (ms)", "ttft (ms)"), 1000*summary.number("average time to first token (s)")),
+		"tpot": summary.number("avg tpot (ms)", "tpot (ms)"), // versions that state it in seconds keep only two digits
+		"e2e":  1000 * summary.number("avg latency (s)", "average latency (s)"),
 	}
 	r.setLatencies("ttft", "tpot", "", "e2e", func(name, statistic string) float64 {
 		if statistic != "mean" || math.IsInf(meansMs[name], 0) {

@@ -107,10 +107,10 @@ func (f *Figures) latencies() [3]latencyMetric {
 }
 
 // sortedValues returns the known values of a latency.
-func (f *Figures) sortedValues(l latencyMetric) []float64 {
+func (f *Figures) sortedValues(metric latencyMetric) []float64 {
 	values := make([]float64, len(f.times))
 	for i, t := range f.times {
-		values[i] = l.valueOf(t)
+		values[i] = metric.valueOf(t)
 	}
 	return stats.Sorted(values)
 }
@@ -126,10 +126,10 @@ func (f *Figures) setFromRequests(requests []request) {
 	f.InputTokens = input / float64(len(requests))
 	f.OutputTokens = output / float64(len(requests))
 
-	for _, l := range f.latencies() {
-		if v := f.sortedValues(l); len(v) > 0 {
+	for _, metric := range f.latencies() {
+		if v := f.sortedValues(metric); len(v) > 0 {
 			atQuantile := func(q float64) float64 { return stats.Quantile(v, q) }
-			*l.statistics = metrics.Distribution{
+			*metric.statistics = metrics.Distribution{
 				N:      int64(len(v)),
 				Mean:   stats.Mean(v),
 				Std:    math.NaN(),
@@ -152,8 +152,8 @@ func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 		if bound == nil {
 			continue
 		}
-		l := f.latencies()[i]
-		low, high := f.attainmentRange(l, *bound)
+		metric := f.latencies()[i]
+		low, high := f.attainmentRange(metric, *bound)
 		attainment := human.Percent(low) + " to " + human.Percent(high)
 		switch high - low {
 		case 0:
@@ -162,29 +162,29 @@ func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 			attainment = "an unknown share"
 		}
 		sentences = append(sentences, fmt.Sprintf("The measured %s is within %s for %s of the completed requests.",
-			l.name, human.Duration(*bound), attainment))
+			metric.name, human.Duration(*bound), attainment))
 	}
 	return sentences
 }
 
 // attainmentRange returns the lowest and the highest fraction of the requests that can have met a bound.
-func (f *Figures) attainmentRange(l latencyMetric, boundMs float64) (low, high float64) {
-	if v := f.sortedValues(l); len(v) > 0 {
+func (f *Figures) attainmentRange(metric latencyMetric, boundMs float64) (low, high float64) {
+	if v := f.sortedValues(metric); len(v) > 0 {
 		met, _ := slices.BinarySearch(v, math.Nextafter(boundMs, math.Inf(1)))
 		fraction := float64(met) / float64(len(v))
 		return fraction, fraction
 	}
 
 	// A summary has only percentiles, so take the two around the bound. Unknown ones are skipped.
-	d := l.statistics
-	for _, p := range []struct{ share, ms float64 }{
+	d := metric.statistics
+	for _, p := range []struct{ fraction, ms float64 }{
 		{0, d.Min}, {0.5, d.Median}, {0.75, d.P75}, {0.9, d.P90}, {0.95, d.P95}, {0.99, d.P99}, {1, d.Max},
 	} {
 		if p.ms > boundMs {
-			return low, p.share
+			return low, p.fraction
 		}
 		if p.ms > 0 {
-			low = p.share
+			low = p.fraction
 		}
 	}
 	return low, 1

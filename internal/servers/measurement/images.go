@@ -27,7 +27,7 @@ type Images struct {
 
 	inDataSet         bool           // the benchmark's data set has images
 	onlyText          bool           // it is known to have none
-	randomFlags       string         // see randomMedia
+	randomFlags       string         // see randomMediaKey
 	textTokens        float64        // of a prompt of random-mm
 	size              imagesize.Size // of each, by the benchmark's settings
 	excludedFromInput bool           // the stated input length is known to lack their tokens
@@ -64,34 +64,34 @@ func (l *Load) HasImages() bool {
 
 // imagesOfServingBenchmark reads SGLang's vision tokens, which are part of the input. Only the benchmark's
 // arguments count the images. vLLM's results state neither.
-func imagesOfServingBenchmark(v gjson.Result, completed int) (m Images) {
-	m.Tokens = int(min(
+func imagesOfServingBenchmark(v gjson.Result, completed int) (images Images) {
+	images.Tokens = int(min(
 		math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))),
 		maxCallTokens/2,
 	))
 	name := dataSetOf(v)
-	if m.Tokens > 0 && (name == "" || name == "image") {
-		m.Count = positiveInt(v, "image_count")
+	if images.Tokens > 0 && (name == "" || name == "image") {
+		images.Count = positiveInt(v, "image_count")
 		if v.Get("random_image_count").Bool() { // from 1 to that number
-			m.Count = (1 + m.Count) / 2
+			images.Count = (1 + images.Count) / 2
 		}
 	}
 
-	m.inDataSet = slices.Contains([]string{"image", "mmmu", "random-mm", "custom_mm", "custom_image"}, name)
+	images.inDataSet = slices.Contains([]string{"image", "mmmu", "random-mm", "custom_mm", "custom_image"}, name)
 	switch name {
 	case "random", "random-ids", "sonnet", "burstgpt", "prefix_repetition", "generated-shared-prefix":
-		m.onlyText = true
+		images.onlyText = true
 	case "hf":
-		m.inDataSet = imageSets.MatchString(v.Get("dataset_path").Str + v.Get("hf_name").Str)
+		images.inDataSet = imageSets.MatchString(v.Get("dataset_path").Str + v.Get("hf_name").Str)
 	case "random-mm":
-		m.randomFlags = v.Get(randomMedia).Str
-		m.textTokens = positiveNumber(v, "random_input_len")
+		images.randomFlags = v.Get(randomMediaKey).Str
+		images.textTokens = positiveNumber(v, "random_input_len")
 	}
-	return m
+	return images
 }
 
-// randomMedia is the key for the lines of a printed result with the flags of vLLM's data set random-mm.
-const randomMedia = "random_mm"
+// randomMediaKey is the key for the lines of a printed result with the flags of vLLM's data set random-mm.
+const randomMediaKey = "random_mm"
 
 var (
 	// imageSets matches the Hugging Face data sets with images that vLLM's benchmark reads (IS_MULTIMODAL).
@@ -103,14 +103,14 @@ var (
 )
 
 // readRandomFlags takes the mean images of random-mm from its flags, unless they lack the sizes or ask for videos.
-func (m *Images) readRandomFlags(rule func(width, height int) int) {
+func (im *Images) readRandomFlags(rule func(width, height int) int) {
 	items := int64(1)
-	if match := randomItems.FindStringSubmatch(m.randomFlags); match != nil {
+	if match := randomItems.FindStringSubmatch(im.randomFlags); match != nil {
 		items = gjson.Parse(match[1]).Int()
 	}
 
 	var tokens, weights float64
-	for _, bucket := range randomBucket.FindAllStringSubmatch(m.randomFlags, -1) {
+	for _, bucket := range randomBucket.FindAllStringSubmatch(im.randomFlags, -1) {
 		weight := gjson.Parse(bucket[4]).Float()
 		size, valid := imagesize.Parse(bucket[2] + "x" + bucket[1])
 		if !valid || (bucket[3] != "1" && weight > 0) {
@@ -121,16 +121,16 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 	}
 
 	if tokens/weights > 0 && items > 0 && items <= imagesize.MaxImages {
-		m.Count = cmp.Or(m.Count, int(items))
-		m.Tokens = m.Count * int(math.Round(tokens/weights))
+		im.Count = cmp.Or(im.Count, int(items))
+		im.Tokens = im.Count * int(math.Round(tokens/weights))
 	}
 }
 
 // resolveImages completes the images of a result by what the user has stated, or else by the benchmark's settings.
 // Their tokens add to an input that is known to lack them, or is too short to include them, because
 // older versions of vLLM's benchmark count only text.
-func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
-	l.TakesImages = true
+func (r *benchmarkResult) resolveImages(userImages Images, load *Load) error {
+	load.TakesImages = true
 	images := &r.images
 	images.Count = cmp.Or(userImages.Count, images.Count)
 	switch {
@@ -138,9 +138,9 @@ func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
 		return nil
 	case images.onlyText:
 		if userImages.Count > 0 || userImages.Tokens > 0 {
-			l.Findings.AddAtMost(metrics.Note, "images",
+			load.Findings.AddAtMost(metrics.Note, "images",
 				"The stated images do not apply to %s, whose data set has only text.",
-				l.Name)
+				load.Name)
 		}
 		return nil
 	case userImages.Tokens > 0:
@@ -153,27 +153,27 @@ func (r *benchmarkResult) resolveImages(userImages Images, l *Load) error {
 	}
 
 	// Decide whether the input length lacks the images' tokens, or else tell the user why those tokens are unknown.
-	l.silentOnImages = !images.inDataSet
+	load.silentOnImages = !images.inDataSet
 	switch {
 	case images.Tokens > 0 && images.excludedFromInput:
-		l.countsOnlyText = true
+		load.countsOnlyText = true
 	case images.Tokens > 0:
-		l.countsOnlyText = r.inputLen.mean <= float64(images.Tokens) ||
+		load.countsOnlyText = r.inputLen.mean <= float64(images.Tokens) ||
 			r.inputLen.mean < images.textTokens+float64(images.Tokens/2)
 	case userImages.Count > 0:
 		return usererr.New("the file does not say how many tokens its images have").
 			Advise("", "Add their size beside --images, such as --image-size 1280x720.")
 	case images.size.Width > 0:
-		l.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.",
-			l.Name,
+		load.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.",
+			load.Name,
 			advice.On("latency.model_name", "give --model a vision model, without --images 0"))
 	case images.inDataSet:
-		l.Findings.Add("images",
+		load.Findings.Add("images",
 			"The requests of %s have images, which count as text because it does not describe them: %s.",
-			l.Name, advice.On("", "give --images and --image-size"))
+			load.Name, advice.On("", "give --images and --image-size"))
 	}
 
-	if l.countsOnlyText {
+	if load.countsOnlyText {
 		r.inputLen.mean += float64(images.Tokens)
 		r.inputLen.median = 0
 		r.requests = slices.Clone(r.requests)
@@ -257,9 +257,9 @@ func CheckStatedImages(loads []*Load, findings *metrics.Findings) error {
 }
 
 // details returns the images as a call holds them, or nil.
-func (m Images) details() *trace.Details {
-	if m.Tokens == 0 {
+func (im Images) details() *trace.Details {
+	if im.Tokens == 0 {
 		return nil
 	}
-	return &trace.Details{Images: int32(m.Count), ImageTokens: int32(m.Tokens)}
+	return &trace.Details{Images: int32(im.Count), ImageTokens: int32(im.Tokens)}
 }

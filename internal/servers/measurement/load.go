@@ -212,13 +212,13 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 		return nil, err
 	}
 	opts.isRunLog = true
-	l, err := loadFromTrace(dir, t, benchmarkResult{}, opts)
+	load, err := loadFromTrace(dir, t, benchmarkResult{}, opts)
 	if err != nil {
 		return nil, usererr.Of(err).At(dir)
 	}
-	l.NotRead = nil // the columns are Reprise's own
-	l.Benchmark = true
-	l.Figures = l.computeFigures()
+	load.NotRead = nil // the columns are Reprise's own
+	load.Benchmark = true
+	load.Figures = load.computeFigures()
 
 	r, err := rundir.Open(dir)
 	if err != nil {
@@ -231,13 +231,13 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 		return !slices.Contains(lengthFormats, t.Format)
 	})
 	if reported := !math.IsNaN(r.Summary.ReuseRatio); reported {
-		l.Shares = true
-	} else if hadContent && !l.Shares {
-		l.Findings.Add("reuse_differs",
+		load.Shares = true
+	} else if hadContent && !load.Shares {
+		load.Findings.Add("reuse_differs",
 			"The servers of %s did not report their cached tokens, so the fit mistakes any prefix cache hits for speed: "+
 				"start vLLM with --enable-prompt-tokens-details, or SGLang with --enable-cache-report.", dir)
 	}
-	return []*Load{l}, nil
+	return []*Load{load}, nil
 }
 
 // ErrNoTimes is the cause of rejecting a log that only describes traffic.
@@ -253,11 +253,11 @@ var (
 
 // unmeasuredError returns the error for a trace without measured times. A reader takes those only beside arrivals, so
 // if these are missing, the error has its note on them.
-func unmeasuredError(r *trace.Report, general error) error {
+func unmeasuredError(r *trace.Report, fallback error) error {
 	notes := r.AllNotes()
 	first := slices.IndexFunc(notes, func(note trace.Note) bool { return note.OnArrivals })
 	if r.Untimed == 0 || first < 0 {
-		return general
+		return fallback
 	}
 
 	note := notes[first]
@@ -278,55 +278,55 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 		return nil, err
 	}
 
-	l := &Load{
+	load := &Load{
 		Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead,
 		LeftOut: map[string]int{}, timesByID: map[string]Times{},
 	}
-	l.Drafts = result.drafts
-	l.RandomTokens = result.usesRandomTokens
-	l.applyTraceReport(t, opts)
+	load.Drafts = result.drafts
+	load.RandomTokens = result.usesRandomTokens
+	load.applyTraceReport(t, opts)
 	if opts.Pace != (Pace{}) {
-		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
+		load.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
 	}
 
-	index, err := indexLog(t, l.LeftOut)
+	index, err := indexLog(t, load.LeftOut)
 	if err != nil {
 		return nil, err
 	}
 	if err := index.applyWindow(opts.Window); err != nil {
 		return nil, err
 	}
-	l.Measured = index.numMeasured
+	load.Measured = index.numMeasured
 
-	calls, err := l.collectCalls(t, index.chooseRoles(t))
+	calls, err := load.collectCalls(t, index.chooseRoles(t))
 	if err != nil {
 		return nil, err
 	}
-	if l.Compared == 0 && !l.Doubt.Impossible {
-		return nil, usererr.New("no request has usable times (%s)", FormatReasons(l.LeftOut)).
+	if load.Compared == 0 && !load.Doubt.Impossible {
+		return nil, usererr.New("no request has usable times (%s)", FormatReasons(load.LeftOut)).
 			Remedy(giveCompletedRequests)
 	}
 
 	if tasks.HasNote(t, tasks.StampedAtEnd) {
-		l.FromEnds = true
+		load.FromEnds = true
 		shiftEndsToStarts(calls)
 	}
 
 	// If a benchmark's trace has only lengths, its images and shared prefixes come from the benchmark's settings.
 	header := t.Header()
-	l.Shares = header.Depth != trace.Lengths || header.Extended
-	if l.Benchmark && !l.Shares {
-		if err := l.addImages(calls, result, opts.Images); err != nil {
+	load.Shares = header.Depth != trace.Lengths || header.Extended
+	if load.Benchmark && !load.Shares {
+		if err := load.addImages(calls, result, opts.Images); err != nil {
 			return nil, err
 		}
-		if err := l.sharePrefixes(calls, &result, opts.SharedPrefix); err != nil {
+		if err := load.sharePrefixes(calls, &result, opts.SharedPrefix); err != nil {
 			return nil, err
 		}
-		header.Extended = l.Shares
+		header.Extended = load.Shares
 	}
 
-	l.divideIntoParts(header, calls, l.decideInstanceSplit(index, opts))
-	return l, nil
+	load.divideIntoParts(header, calls, load.decideInstanceSplit(index, opts))
+	return load, nil
 }
 
 // noLoadReasons lists the reasons for leaving out a row that put no load on the servers.

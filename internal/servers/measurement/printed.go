@@ -126,8 +126,8 @@ func readPrinted(text []byte) (results []benchmarkResult) {
 		}
 		if randomMediaFlag.MatchString(line) {
 			endBlock()
-			earlier, _ := block.values[randomMedia].(string)
-			block.values[randomMedia] = earlier + " " + line
+			earlier, _ := block.values[randomMediaKey].(string)
+			block.values[randomMediaKey] = earlier + " " + line
 		}
 
 		m := printedRow.FindStringSubmatch(line)

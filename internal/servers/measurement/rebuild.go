@@ -87,7 +87,7 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 		return nil, err
 	}
 
-	l := &Load{
+	load := &Load{
 		Name:      name,
 		Benchmark: true,
 		Drafts:    r.drafts,
@@ -99,25 +99,25 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 
 	// The steps below change r, so later rebuilds start from this copy.
 	original := r
-	l.rebuildWith = func(m Images) (*Load, error) {
+	load.rebuildWith = func(images Images) (*Load, error) {
 		changed := opts
-		changed.Images = m
+		changed.Images = images
 		return original.rebuildLoad(name, changed)
 	}
 
-	l.RandomTokens = r.usesRandomTokens
-	l.Cached = cmp.Or(min(reuse.cachedFraction, 1), math.NaN())
+	load.RandomTokens = r.usesRandomTokens
+	load.Cached = cmp.Or(min(reuse.cachedFraction, 1), math.NaN())
 	if opts.Window != (metrics.Window{}) {
-		l.Findings.Join(metrics.NoEffect("metrics.warm_up or metrics.window_s",
+		load.Findings.Join(metrics.NoEffect("metrics.warm_up or metrics.window_s",
 			name+" does not say when its requests started"))
 	}
 	if r.numFailed > 0 {
-		l.LeftOut[reasonFailed] = r.numFailed
+		load.LeftOut[reasonFailed] = r.numFailed
 	}
 
 	r.requests = r.requests[:min(len(r.requests), budgetCalls)]
-	if !l.setRequestTimes(r.requests) {
-		if err := l.setMedians(&r); err != nil {
+	if !load.setRequestTimes(r.requests) {
+		if err := load.setMedians(&r); err != nil {
 			return nil, err
 		}
 	}
@@ -125,28 +125,28 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 	if err := pace.arrival().Validate(); err != nil {
 		return nil, usererr.New("the benchmark's load cannot be simulated, because %w", err)
 	}
-	if err := r.resolveImages(opts.Images, l); err != nil {
+	if err := r.resolveImages(opts.Images, load); err != nil {
 		return nil, err
 	}
-	l.warnOfUnmodelled(&r, reuse)
+	load.warnOfUnmodelled(&r, reuse)
 
 	// If the spread of the outputs must be inferred, keep what is needed to rebuild the load with another spread.
 	isGuessed := opts.Spread == nil && r.requests == nil && r.lacksDeviation(pace)
 	r.setLengthSpread(opts.Spread, pace)
 	if isGuessed {
 		r.outputLen.stdDev = cmp.Or(r.outputLen.stdDev, opts.sweepSpread*r.outputLen.mean)
-		l.spreadGuess = &spreadGuess{spread: r.outputLen.stdDev / r.outputLen.mean, result: original, options: opts}
+		load.spreadGuess = &spreadGuess{spread: r.outputLen.stdDev / r.outputLen.mean, result: original, options: opts}
 	}
 
-	if err := l.generateParts(&r, reuse, opts.Rerun); err != nil {
+	if err := load.generateParts(&r, reuse, opts.Rerun); err != nil {
 		return nil, err
 	}
 	if 10*r.numFailed > r.numCompleted {
-		l.Findings.Add("rows_left_out",
+		load.Findings.Add("rows_left_out",
 			"%s of %s did not complete, so the rebuilt load may be lower than the benchmark's: measure a load that the server can serve.",
 			human.Plural(r.numFailed, "request"), name)
 	}
-	return l, nil
+	return load, nil
 }
 
 // generateParts gives a load the requests of a result, in several repetitions if they are few. For rerun, see

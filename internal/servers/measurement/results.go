@@ -365,17 +365,17 @@ func (r *benchmarkResult) readRequests(v gjson.Result) {
 // parseGuideLLM reads a benchmark of guidellm 0.8 (GenerativeMetrics, and the classes of its scheduling
 // strategies). Its TPOT includes the first token, and its inter-token latency is our TPOT.
 func parseGuideLLM(benchmark, report gjson.Result) benchmarkResult {
-	m := benchmark.Get("metrics")
-	totals := m.Get("request_totals")
+	allMetrics := benchmark.Get("metrics")
+	totals := allMetrics.Get("request_totals")
 	if !totals.Exists() { // older versions
 		totals = benchmark.Get("request_totals")
 	}
 
 	lengthsOf := func(name string) lengthStats {
 		return lengthStats{
-			positiveNumber(m, name+".successful.mean"),
-			positiveNumber(m, name+".successful.median"),
-			positiveNumber(m, name+".successful.std_dev"),
+			positiveNumber(allMetrics, name+".successful.mean"),
+			positiveNumber(allMetrics, name+".successful.median"),
+			positiveNumber(allMetrics, name+".successful.std_dev"),
 		}
 	}
 	r := benchmarkResult{
@@ -384,17 +384,17 @@ func parseGuideLLM(benchmark, report gjson.Result) benchmarkResult {
 		numUnfinished:      positiveInt(totals, "incomplete"),
 		inputLen:           lengthsOf("prompt_token_count"),
 		outputLen:          lengthsOf("output_token_count"),
-		outputRate:         positiveNumber(m, "output_tokens_per_second.successful.mean"),
+		outputRate:         positiveNumber(allMetrics, "output_tokens_per_second.successful.mean"),
 		reuse:              reuseOfGuideLLM(benchmark, report),
 		drafts:             newDrafts(0, lengthsOf("iter_tokens_per_iteration").mean),
 		images:             imagesOfGuideLLM(benchmark, report),
-		unmodelledSettings: otherMedia(m, "bytes.input.successful.mean"),
+		unmodelledSettings: otherMedia(allMetrics, "bytes.input.successful.mean"),
 	}
-	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(m.Get("output_token_count.successful.mean"))
+	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(allMetrics.Get("output_token_count.successful.mean"))
 
 	r.setLatencies("time_to_first_token_ms", "inter_token_latency_ms", "",
 		"request_latency", func(name, statistic string) float64 {
-			value := durationOrNaN(m.Get(name+".successful"), statistic, "percentiles."+statistic)
+			value := durationOrNaN(allMetrics.Get(name+".successful"), statistic, "percentiles."+statistic)
 			// Only the request latency is in seconds.
 			if name == "request_latency" {
 				return 1000 * value

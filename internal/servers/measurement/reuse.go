@@ -44,49 +44,49 @@ func reuseOfServingBenchmark(v gjson.Result) prefixReuse {
 		return prefixReuse{}
 	}
 
-	r := prefixReuse{
+	reuse := prefixReuse{
 		cachedFraction: positiveNumber(v, "cache_report.total_cached_tokens", "total_cached_tokens") /
 			cmp.Or(positiveNumber(v, "cache_report.total_prompt_tokens", "total_input_tokens"), math.Inf(1)),
 		prefixTokens: positiveInt(v, "random?prefix?len", "sonnet?prefix?len"),
 	}
 	if tokens := positiveInt(v, "prefix?repetition?prefix?len"); tokens > 0 {
-		r.prefixTokens = tokens
-		r.numPrefixes = cmp.Or(positiveInt(v, "prefix?repetition?num?prefixes"), 10)
+		reuse.prefixTokens = tokens
+		reuse.numPrefixes = cmp.Or(positiveInt(v, "prefix?repetition?num?prefixes"), 10)
 	}
 	if tokens := positiveInt(v, "gsp_system_prompt_len"); tokens > 0 {
-		r.prefixTokens = tokens
-		r.numPrefixes = cmp.Or(positiveInt(v, "gsp_num_groups"), 64)
+		reuse.prefixTokens = tokens
+		reuse.numPrefixes = cmp.Or(positiveInt(v, "gsp_num_groups"), 64)
 		// The prefix lengths vary from that fraction of the stated length up to all of it, so take their mean.
 		if v.Get("gsp_range_ratio").Exists() {
-			r.prefixTokens = int(float64(tokens) * (1 + min(1, positiveNumber(v, "gsp_range_ratio"))) / 2)
+			reuse.prefixTokens = int(float64(tokens) * (1 + min(1, positiveNumber(v, "gsp_range_ratio"))) / 2)
 		}
-		r.unmodelledSharing = append(r.unmodelledSharing, enabledOptions(v, "gsp_ordered", "gsp_zipf_alpha")...)
+		reuse.unmodelledSharing = append(reuse.unmodelledSharing, enabledOptions(v, "gsp_ordered", "gsp_zipf_alpha")...)
 	}
 
 	switch name := dataSetOf(v); {
 	case positiveInt(v, "gsp_num_turns") > 1:
-		r.sharingDataSet = multiTurnDataSet
-	case r.prefixTokens == 0 && slices.Contains(sharingDataSets, name):
-		r.sharingDataSet = "the data set " + name
-	case name == "timed_trace", name == "sonnet" && r.prefixTokens == 0:
-		r.unmodelledSharing = append(r.unmodelledSharing, "the data set "+name)
+		reuse.sharingDataSet = multiTurnDataSet
+	case reuse.prefixTokens == 0 && slices.Contains(sharingDataSets, name):
+		reuse.sharingDataSet = "the data set " + name
+	case name == "timed_trace", name == "sonnet" && reuse.prefixTokens == 0:
+		reuse.unmodelledSharing = append(reuse.unmodelledSharing, "the data set "+name)
 	case name == "image" && v.Get("image_content").Str == "blank":
-		r.unmodelledSharing = append(r.unmodelledSharing, "blank images")
+		reuse.unmodelledSharing = append(reuse.unmodelledSharing, "blank images")
 	}
-	return r
+	return reuse
 }
 
 // guideLLMSetting matches a setting of synthetic data, which older versions keep as the text that was typed.
 var guideLLMSetting = regexp.MustCompile(`\b(prefix_tokens|prefix_count|turns)[\\"']*\s*[:=]\s*(\d{1,8})`)
 
 // reuseOfGuideLLM reads the cached tokens of a benchmark's requests, and SyntheticTextDataArgs of its report.
-func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
+func reuseOfGuideLLM(benchmark, report gjson.Result) (reuse prefixReuse) {
 	var cachedTokens, promptTokens float64
 	for _, request := range benchmark.Get("requests.successful").ForEach {
 		cachedTokens += positiveNumber(request, "cached_tokens", "input_metrics.cached_tokens")
 		promptTokens += positiveNumber(request, "prompt_tokens")
 	}
-	r.cachedFraction = cachedTokens / max(1, promptTokens)
+	reuse.cachedFraction = cachedTokens / max(1, promptTokens)
 
 	data := cmp.Or(
 		report.Get("config.spec.data").Raw,
@@ -97,13 +97,13 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
 		n, _ := strconv.Atoi(match[2])
 		switch name := match[1]; {
 		case name == "prefix_count":
-			r.numPrefixes += n
+			reuse.numPrefixes += n
 		case name == "turns" && n > 1:
-			r.sharingDataSet = multiTurnDataSet
-		case name == "prefix_tokens" && r.prefixTokens > 0 && n != r.prefixTokens:
-			r.sharingDataSet = "prefixes of several lengths"
+			reuse.sharingDataSet = multiTurnDataSet
+		case name == "prefix_tokens" && reuse.prefixTokens > 0 && n != reuse.prefixTokens:
+			reuse.sharingDataSet = "prefixes of several lengths"
 		case name == "prefix_tokens":
-			r.prefixTokens = n
+			reuse.prefixTokens = n
 		}
 	}
 
@@ -111,16 +111,16 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r prefixReuse) {
 		kind := source.Get("kind").Str
 		switch {
 		case slices.Contains([]string{"mooncake", "weka", "otel", "opentelemetry"}, kind):
-			r.unmodelledSharing = append(r.unmodelledSharing, "the data set "+kind)
+			reuse.unmodelledSharing = append(reuse.unmodelledSharing, "the data set "+kind)
 		case len(enabledOptions(source, "tool_call_turns", "branches")) > 0:
-			r.sharingDataSet = cmp.Or(r.sharingDataSet, multiTurnDataSet)
+			reuse.sharingDataSet = cmp.Or(reuse.sharingDataSet, multiTurnDataSet)
 		case positiveInt(source, "prefix_buckets.#") > 1:
-			r.unmodelledSharing = append(r.unmodelledSharing, "bucket_weight")
+			reuse.unmodelledSharing = append(reuse.unmodelledSharing, "bucket_weight")
 		case kind != "" && !strings.Contains(kind, "synthetic") && benchmark.Raw != report.Get("benchmarks.0").Raw:
-			r.unmodelledSharing = append(r.unmodelledSharing, "the prompts of an earlier stage") // each reads its data from the start
+			reuse.unmodelledSharing = append(reuse.unmodelledSharing, "the prompts of an earlier stage") // each reads its data from the start
 		}
 	}
-	return r
+	return reuse
 }
 
 // withSharedPrefix applies --shared-prefix, which is 0 if the user gave none. It rejects a data set that shares
@@ -174,18 +174,18 @@ func (r prefixReuse) assignPrompts(calls []*trace.Task, cachedTokens []int32) bo
 	}
 
 	for i, c := range calls {
-		n := &c.Nodes[0]
+		node := &c.Nodes[0]
 		prefixIndex := uint64(0)
 		prefixTokens := 0
-		session := n.ID
+		session := node.ID
 		first := firstPrompt{firstSender: session}
 		switch {
 		case listsCached:
 			prefixTokens = int(cachedTokens[i])
 		case unexplained:
-			prefixTokens = int(min(r.cachedFraction, 1) * float64(n.InputTokens))
+			prefixTokens = int(min(r.cachedFraction, 1) * float64(node.InputTokens))
 		default:
-			session = cmp.Or(n.Session, n.ID)
+			session = cmp.Or(node.Session, node.ID)
 			first = firstPrompts[session]
 			prefixIndex = token.Identity(first.firstSender) % uint64(numPrefixes)
 			if r.isRoundRobin {
@@ -195,13 +195,13 @@ func (r prefixReuse) assignPrompts(calls []*trace.Task, cachedTokens []int32) bo
 		}
 
 		// A prompt is its prefix, followed by tokens that are the same for all sessions that start with this prompt.
-		length := int(n.InputTokens)
+		length := int(node.InputTokens)
 		prefixTokens = min(prefixTokens, length)
-		n.Input = token.Stream(token.Identity(fmt.Sprint("prefix ", prefixIndex)), prefixTokens)
-		n.Input = n.Input.Extend(prefixTokens,
+		node.Input = token.Stream(token.Identity(fmt.Sprint("prefix ", prefixIndex)), prefixTokens)
+		node.Input = node.Input.Extend(prefixTokens,
 			token.Stream(token.Identity("prompt "+first.firstSender), length-prefixTokens))
 		if first.firstSender != session && length > first.numTokens { // a repeated conversation gets other answers
-			n.Input = n.Input.Extend(first.numTokens,
+			node.Input = node.Input.Extend(first.numTokens,
 				token.Stream(token.Identity("prompt "+session), length-first.numTokens))
 		}
 	}

@@ -123,16 +123,16 @@ const (
 // segment fill the servers, and those of one duration after it keep them busy. That duration is the 90th
 // percentile of the total latency.
 func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
-	n, budget := len(index.startsMs), budgetCalls
+	numCalls, budget := len(index.startsMs), budgetCalls
 	hasContent := t.Header().Depth != trace.Lengths
 	if r := t.Report(); hasContent {
 		budget = int(max(segmentCalls,
 			min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
 	}
 
-	inWindow := n - index.numBeforeWindow - index.numAfterWindow
-	if n <= budget {
-		roles := slices.Repeat([]callRole{roleLoadOnly}, n)
+	inWindow := numCalls - index.numBeforeWindow - index.numAfterWindow
+	if numCalls <= budget {
+		roles := slices.Repeat([]callRole{roleLoadOnly}, numCalls)
 		copy(roles[index.numBeforeWindow:], slices.Repeat([]callRole{roleCompared}, inWindow))
 		return roles
 	}
@@ -154,7 +154,7 @@ func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
 	// Use fewer segments until they fit the budget. A single segment is used even if it does not fit.
 	var roles []callRole
 	for numSegments := maxSegments; numSegments > 0; numSegments-- {
-		roles = make([]callRole, n)
+		roles = make([]callRole, numCalls)
 		numSimulated := 0
 		for k := range numSegments {
 			first := index.numBeforeWindow + (inWindow-segmentSize)*(2*k+1)/(2*numSegments)

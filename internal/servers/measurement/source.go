@@ -178,28 +178,28 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 		return r.sourcesOfEngineLog(name, path)
 	}
 
-	t, traceErr := r.Open(path, false)
-	if traceErr == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
+	opened, traceErr := r.Open(path, false)
+	if traceErr == nil && opened.Header().Format == "mooncake" && opened.Report().Measured == 0 {
 		if log, err := r.Open(path, true); err == nil { // the detected format ignores the measured times of sessions
-			t = log
+			opened = log
 		}
 	}
 
-	if traceErr == nil && IsBenchmark(t) && t.Report().Calls > 0 && t.Report().OutputTokens == 0 {
+	if traceErr == nil && IsBenchmark(opened) && opened.Report().Calls > 0 && opened.Report().OutputTokens == 0 {
 		return nil, fmt.Errorf("%s: %w", name, errNoText)
 	}
-	if traceErr == nil && t.Header().Format == "aiperf-profile" {
-		return []*Source{{Name: name, Trace: t, result: aiperfSummary(path)}}, nil
+	if traceErr == nil && opened.Header().Format == "aiperf-profile" {
+		return []*Source{{Name: name, Trace: opened, result: aiperfSummary(path)}}, nil
 	}
 
 	// A file that is no trace may be a benchmark's summary, and some formats are both.
 	var text []byte
-	if traceErr != nil || slices.Contains(resultFormats, t.Header().Format) {
+	if traceErr != nil || slices.Contains(resultFormats, opened.Header().Format) {
 		text, _ = textfile.ReadFile(path) // If it is no result, the trace readers' error is returned below.
 	}
 	results := readResults(text)
 	if results == nil {
-		return []*Source{{Name: name, Trace: t}}, cmp.Or(unsupportedFormatError(name, text), traceErr)
+		return []*Source{{Name: name, Trace: opened}}, cmp.Or(unsupportedFormatError(name, text), traceErr)
 	}
 	if err := checkAnswersHaveText(name, results); err != nil {
 		return nil, err
@@ -220,13 +220,13 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	// Runs with the starts of all requests form one trace, unless the caller wants the stages. Several runs have no
 	// common pace.
 	hasStarts := traceErr == nil &&
-		t.Report().Untimed == 0 &&
+		opened.Report().Untimed == 0 &&
 		!slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.listsOnlySample })
 	if hasStarts && (len(results) == 1 || !r.Stages) {
 		if len(results) > 1 {
 			results[0].pace = Pace{}
 		}
-		return []*Source{{Name: name, Trace: t, result: results[0]}}, nil
+		return []*Source{{Name: name, Trace: opened, result: results[0]}}, nil
 	}
 	return r.sourcesOfResults(name, text, results, hasStarts)
 }

@@ -34,25 +34,25 @@ func addTask(results *metrics.Tasks, task *trace.Task, originMs float64) error {
 	record := results.Release(task.ID, task.Calls(), math.Inf(1))
 	record.EndMs = 0
 	for i := range task.Nodes {
-		n := &task.Nodes[i]
-		recorded := tasks.Recorded(n)
+		node := &task.Nodes[i]
+		recorded := tasks.Recorded(node)
 		if recorded == nil || math.IsNaN(recorded.StartMs) {
 			continue
 		}
 
 		startMs := recorded.StartMs - originMs
-		durationMs, _ := tasks.Duration(n)
+		durationMs, _ := tasks.Duration(node)
 		record.StartMs = min(record.StartMs, startMs)
 		record.EndMs = max(record.EndMs, startMs+durationMs)
 
-		switch n.Kind {
+		switch node.Kind {
 		case trace.Tool:
 			record.ToolCalls++
 			record.Tools = append(record.Tools, metrics.Span{StartMs: startMs, Ms: durationMs})
 		case trace.LLM:
-			times, skipReason := timesOf(n)
+			times, skipReason := timesOf(node)
 			results.Send(record, math.NaN())
-			if err := results.Add(new(rowOf(timedCall{Node: n}, startMs, times, skipReason)), durationMs); err != nil {
+			if err := results.Add(new(rowOf(timedCall{Node: node}, startMs, times, skipReason)), durationMs); err != nil {
 				return err
 			}
 		}

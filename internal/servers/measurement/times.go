@@ -128,12 +128,12 @@ type timeSet struct {
 }
 
 // add counts a request, and reports whether it has times.
-func (c *timeSet) add(t Times, skipReason string, tokens int32) bool {
+func (s *timeSet) add(t Times, skipReason string, tokens int32) bool {
 	if skipReason == reasonReversed {
-		c.numReversed++
+		s.numReversed++
 	}
 	if skipReason == reasonUntimed {
-		c.numUntimed++
+		s.numUntimed++
 	}
 	if skipReason != "" {
 		return false
@@ -143,8 +143,8 @@ func (c *timeSet) add(t Times, skipReason string, tokens int32) bool {
 	if math.IsNaN(tokenMs) && tokens > 1 {
 		tokenMs = t.E2EMs / float64(tokens)
 	}
-	c.times = append(c.times, t)
-	c.perTokenMs = append(c.perTokenMs, tokenMs)
+	s.times = append(s.times, t)
+	s.perTokenMs = append(s.perTokenMs, tokenMs)
 	return true
 }
 
@@ -157,23 +157,23 @@ type TimingWarning struct {
 }
 
 // Message returns the warning as a statement with its remedy.
-func (d TimingWarning) Message() *usererr.Error {
-	return usererr.New("%s", d.Text).Remedy("%s", d.Remedy)
+func (w TimingWarning) Message() *usererr.Error {
+	return usererr.New("%s", w.Text).Remedy("%s", w.Remedy)
 }
 
 // warning questions the unit of the times if most first tokens come after the last, if the median token takes less
 // than 1 ms or more than 1 s, or if the median TTFT is below 1 ms. Otherwise it checks the clock.
-func (c *timeSet) warning() TimingWarning {
+func (s *timeSet) warning() TimingWarning {
 	remedy := "Check the unit of the times, which a column's name states, as in ttft_ms or latency_s."
-	if c.isRecording {
+	if s.isRecording {
 		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
 	}
 
 	ttftMs, tokenMs :=
-		Quantiles(c.times, 0.5).TTFTMs,
-		quantile(c.perTokenMs, 0.5, func(ms float64) float64 { return ms })
+		Quantiles(s.times, 0.5).TTFTMs,
+		quantile(s.perTokenMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
-	case c.numReversed > len(c.times):
+	case s.numReversed > len(s.times):
 		return TimingWarning{
 			Text:       "most requests have their first token after their last",
 			Remedy:     remedy,
@@ -191,7 +191,7 @@ func (c *timeSet) warning() TimingWarning {
 			Impossible: true,
 		}
 	}
-	return c.coarseness().warning(Quantiles(c.times, 0.5))
+	return s.coarseness().warning(Quantiles(s.times, 0.5))
 }
 
 // timedCall is a call of a trace, with its recorded start.

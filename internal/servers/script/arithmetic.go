@@ -10,18 +10,18 @@ import (
 
 // evalArithmetic expands $((…)) for sums, products and quotients of known integers. Anything else is
 // unknown, under the name of the first variable that has no value.
-func (r *interpreter) evalArithmetic(x syntax.ArithmExpr) Word {
+func (in *interpreter) evalArithmetic(x syntax.ArithmExpr) Word {
 	switch e := x.(type) {
 	case *syntax.ParenArithm:
-		return r.evalArithmetic(e.X)
+		return in.evalArithmetic(e.X)
 	case *syntax.Word:
-		return r.evalOperand(e)
+		return in.evalOperand(e)
 	case *syntax.UnaryArithm:
 		if e.Op == syntax.Minus {
-			return calculate(syntax.Sub, Plain("0"), r.evalArithmetic(e.X))
+			return calculate(syntax.Sub, Plain("0"), in.evalArithmetic(e.X))
 		}
 	case *syntax.BinaryArithm:
-		return calculate(e.Op, r.evalArithmetic(e.X), r.evalArithmetic(e.Y))
+		return calculate(e.Op, in.evalArithmetic(e.X), in.evalArithmetic(e.Y))
 	}
 	return Unknown("")
 }
@@ -32,18 +32,18 @@ var arithmeticAssignment = regexp.MustCompile(
 	`([A-Za-z_]\w*)\s*(?:\+\+|--|(?:[-+*/%&|^]|<<|>>)?=[^=])|(?:\+\+|--)([A-Za-z_]\w*)`)
 
 // forgetAssigned makes the variables unknown that an arithmetic command or expansion assigns.
-func (r *interpreter) forgetAssigned(n syntax.Node) {
-	for _, m := range arithmeticAssignment.FindAllStringSubmatch(r.sourceText(n).text, -1) {
+func (in *interpreter) forgetAssigned(n syntax.Node) {
+	for _, m := range arithmeticAssignment.FindAllStringSubmatch(in.sourceText(n).text, -1) {
 		name := m[1] + m[2]
-		r.variables[name] = []Word{Unknown(name)}
+		in.variables[name] = []Word{Unknown(name)}
 	}
 }
 
 // evalOperand returns a number, or the value of a variable, which needs no "$" here.
-func (r *interpreter) evalOperand(w *syntax.Word) Word {
-	value := r.expandValue(w, true)
+func (in *interpreter) evalOperand(w *syntax.Word) Word {
+	value := in.expandValue(w, true)
 	if name := value.text; syntax.ValidName(name) {
-		items, set := r.variables[name]
+		items, set := in.variables[name]
 		if !set {
 			return Unknown(name)
 		}

@@ -23,48 +23,48 @@ type branch struct {
 }
 
 // readBranches reads the alternatives of one choice. Afterwards, what any of them has assigned is unknown.
-func (r *interpreter) readBranches(branches ...branch) {
-	r.numChoices++
-	choice := r.numChoices
-	before := r.variables
-	outer := r.frame
-	path := r.branchPath
-	after := r.copyVariables()
+func (in *interpreter) readBranches(branches ...branch) {
+	in.numChoices++
+	choice := in.numChoices
+	before := in.variables
+	outer := in.frame
+	path := in.branchPath
+	after := in.copyVariables()
 
 	for i, b := range branches {
 		switch {
 		case b.isPerMachine:
 			// These branches all get one index, so that they do not exclude each other.
-			r.branchPath = append(slices.Clip(path), branchID{choice, -1})
+			in.branchPath = append(slices.Clip(path), branchID{choice, -1})
 		case endsScript(b.body):
-			r.numChoices++
-			r.branchPath = append(slices.Clip(path), branchID{choice, i}, branchID{exitChoice, r.numChoices})
+			in.numChoices++
+			in.branchPath = append(slices.Clip(path), branchID{choice, i}, branchID{exitChoice, in.numChoices})
 		default:
-			r.branchPath = append(slices.Clip(path), branchID{choice, i})
+			in.branchPath = append(slices.Clip(path), branchID{choice, i})
 		}
 
-		r.variables = before
-		r.variables = r.copyVariables()
-		r.readStatements(b.body)
+		in.variables = before
+		in.variables = in.copyVariables()
+		in.readStatements(b.body)
 
 		// Only a branch after which the script goes on affects the variables. The key "@" carries changed arguments.
 		if !endsScript(b.body) {
-			for name, items := range r.variables {
+			for name, items := range in.variables {
 				after[name] = mergeVariable(name, before[name], items, after[name])
 			}
-			if !sameText(outer.arguments, r.arguments) {
-				after["@"] = mergeVariable("", outer.arguments, r.arguments, outer.arguments)
+			if !sameText(outer.arguments, in.arguments) {
+				after["@"] = mergeVariable("", outer.arguments, in.arguments, outer.arguments)
 			}
 		}
-		r.frame = outer
+		in.frame = outer
 	}
 
 	if arguments, changed := after["@"]; changed {
-		r.arguments = arguments
+		in.arguments = arguments
 		delete(after, "@")
 	}
-	r.variables = after
-	r.branchPath = path
+	in.variables = after
+	in.branchPath = path
 }
 
 func sameText(a, b []Word) bool {
@@ -73,12 +73,12 @@ func sameText(a, b []Word) bool {
 
 // mergeVariable returns what is known of a variable after a branch changed it from before to now, given what
 // is known from the other branches. If the branch only appended items, the earlier ones stay known.
-func mergeVariable(name string, before, now, known []Word) []Word {
-	switch appended := len(now) > len(before) && sameText(before, now[:len(before)]); {
-	case sameText(before, now):
-		return known
-	case appended && len(known) >= len(before) && sameText(before, known[:len(before)]):
-		return append(slices.Clip(before), Unknown(name))
+func mergeVariable(name string, oldItems, newItems, merged []Word) []Word {
+	switch appended := len(newItems) > len(oldItems) && sameText(oldItems, newItems[:len(oldItems)]); {
+	case sameText(oldItems, newItems):
+		return merged
+	case appended && len(merged) >= len(oldItems) && sameText(oldItems, merged[:len(oldItems)]):
+		return append(slices.Clip(oldItems), Unknown(name))
 	}
 	return []Word{Unknown(name)}
 }
@@ -96,7 +96,7 @@ func endsScript(body []*syntax.Stmt) bool {
 		(call.Args[0].Lit() == "exec" && len(call.Args) > 1)
 }
 
-func (r *interpreter) readBinary(c *syntax.BinaryCmd) {
+func (in *interpreter) readBinary(c *syntax.BinaryCmd) {
 	switch c.Op {
 	case syntax.AndStmt: // each command of a chain runs only after all before it
 		chain := []*syntax.Stmt{c.Y}
@@ -106,36 +106,36 @@ func (r *interpreter) readBinary(c *syntax.BinaryCmd) {
 			first = inner.X
 		}
 		slices.Reverse(chain)
-		r.readStatement(first)
-		r.readBranches(branch{body: chain})
+		in.readStatement(first)
+		in.readBranches(branch{body: chain})
 	case syntax.OrStmt: // the second command stands in for the first
-		r.numChoices++
-		path := r.branchPath
-		choice := r.numChoices
-		r.branchPath = append(slices.Clip(path), branchID{choice, 0})
-		r.readStatement(c.X)
-		r.branchPath = append(slices.Clip(path), branchID{choice, 1})
-		r.readBranches(branch{body: []*syntax.Stmt{c.Y}})
-		r.branchPath = path
+		in.numChoices++
+		path := in.branchPath
+		choice := in.numChoices
+		in.branchPath = append(slices.Clip(path), branchID{choice, 0})
+		in.readStatement(c.X)
+		in.branchPath = append(slices.Clip(path), branchID{choice, 1})
+		in.readBranches(branch{body: []*syntax.Stmt{c.Y}})
+		in.branchPath = path
 	default:
-		r.readStatement(c.X)
-		r.readStatement(c.Y)
+		in.readStatement(c.X)
+		in.readStatement(c.Y)
 	}
 }
 
-func (r *interpreter) readIf(c *syntax.IfClause) {
+func (in *interpreter) readIf(c *syntax.IfClause) {
 	var branches []branch
 	for ; c != nil; c = c.Else {
-		r.readStatements(c.Cond)
+		in.readStatements(c.Cond)
 		branches = append(branches, branch{body: c.Then})
 	}
-	r.readBranches(branches...)
+	in.readBranches(branches...)
 }
 
 var onlyDigits = regexp.MustCompile(`^\d+$`)
 
-func (r *interpreter) readCase(c *syntax.CaseClause) {
-	byArgument := r.expandValue(c.Word, false).text == Unknown("1").text
+func (in *interpreter) readCase(c *syntax.CaseClause) {
+	byArgument := in.expandValue(c.Word, false).text == Unknown("1").text
 	var branches []branch
 	for _, item := range c.Items {
 		numbered := slices.ContainsFunc(item.Patterns, func(w *syntax.Word) bool {
@@ -143,20 +143,20 @@ func (r *interpreter) readCase(c *syntax.CaseClause) {
 		})
 		branches = append(branches, branch{item.Stmts, byArgument && numbered})
 	}
-	r.readBranches(branches...)
+	in.readBranches(branches...)
 }
 
 // readLoopOnce reads once the body of a loop whose rounds are not known. What it starts in the background piles up with
 // each round, unless the loop also waits for a process or kills one, as a loop that restarts a server does.
-func (r *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
-	outer := r.inBackground
-	r.inBackground = false // A loop that runs in the background still waits for its own commands.
-	first := len(r.calls)
-	r.readStatements(condition)
-	r.readBranches(branch{body: body})
-	r.inBackground = outer
+func (in *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
+	outer := in.inBackground
+	in.inBackground = false // A loop that runs in the background still waits for its own commands.
+	first := len(in.calls)
+	in.readStatements(condition)
+	in.readBranches(branch{body: body})
+	in.inBackground = outer
 
-	calls := r.calls[first:]
+	calls := in.calls[first:]
 	restartsServer := slices.ContainsFunc(calls, func(c Call) bool {
 		return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text)
 	})
@@ -168,29 +168,29 @@ func (r *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
 
 // readFor reads the body once for each item of a known list. It reads it once if the list is unknown, or if
 // rounds may be skipped.
-func (r *interpreter) readFor(c *syntax.ForClause) {
+func (in *interpreter) readFor(c *syntax.ForClause) {
 	if loop, ok := c.Loop.(*syntax.WordIter); ok {
-		items := r.expandWords(loop.Items)
+		items := in.expandWords(loop.Items)
 		known := len(items) > 0 && !unknownList.MatchString(Join(items...).text)
 		if known && !mayJump(c) {
 			for _, item := range items {
-				r.variables[loop.Name.Value] = []Word{item}
-				r.readStatements(c.Do)
+				in.variables[loop.Name.Value] = []Word{item}
+				in.readStatements(c.Do)
 			}
 			return
 		}
 		if known {
-			r.variables[loop.Name.Value] = items[:1]
-			r.readLoopOnce(nil, c.Do)
+			in.variables[loop.Name.Value] = items[:1]
+			in.readLoopOnce(nil, c.Do)
 			return
 		}
-		r.variables[loop.Name.Value] = []Word{Unknown(loop.Name.Value)}
+		in.variables[loop.Name.Value] = []Word{Unknown(loop.Name.Value)}
 	}
 
-	outer := r.inUnknownLoop
-	r.inUnknownLoop = true
-	r.readBranches(branch{body: c.Do})
-	r.inUnknownLoop = outer
+	outer := in.inUnknownLoop
+	in.inUnknownLoop = true
+	in.readBranches(branch{body: c.Do})
+	in.inUnknownLoop = outer
 }
 
 // mayJump reports whether a loop has a break or a continue outside the loops within it.
@@ -217,7 +217,7 @@ func RunTogether(calls []Call) []bool {
 	// A call outside all branches that end the script belongs to the rest of the script, which is branch 0 of
 	// exitChoice.
 	pathOf := func(c Call) []branchID {
-		if slices.ContainsFunc(c.branchPath, func(a branchID) bool { return a.choice == exitChoice }) {
+		if slices.ContainsFunc(c.branchPath, func(id branchID) bool { return id.choice == exitChoice }) {
 			return c.branchPath
 		}
 		return append(slices.Clip(c.branchPath), branchID{exitChoice, 0})
@@ -225,8 +225,8 @@ func RunTogether(calls []Call) []bool {
 
 	callsByBranch := map[branchID]int{}
 	for _, c := range calls {
-		for _, a := range pathOf(c) {
-			callsByBranch[a]++
+		for _, id := range pathOf(c) {
+			callsByBranch[id]++
 		}
 	}
 
@@ -235,8 +235,8 @@ func RunTogether(calls []Call) []bool {
 	for i, c := range calls {
 		order[i] = i
 		weights[i] = len(calls)
-		for _, a := range pathOf(c) {
-			weights[i] = min(weights[i], callsByBranch[a])
+		for _, id := range pathOf(c) {
+			weights[i] = min(weights[i], callsByBranch[id])
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return weights[b] - weights[a] })
@@ -247,8 +247,8 @@ func RunTogether(calls []Call) []bool {
 	for _, i := range order {
 		neededByChoice := map[int]int{}
 		together[i] = true
-		for _, a := range pathOf(calls[i]) {
-			neededByChoice[a.choice] = a.index
+		for _, id := range pathOf(calls[i]) {
+			neededByChoice[id.choice] = id.index
 		}
 		for choice, index := range neededByChoice {
 			if other, decided := chosenByChoice[choice]; decided && other != index {

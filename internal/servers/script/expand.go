@@ -39,33 +39,33 @@ func (s *wordSplitter) split(value Word) {
 }
 
 // sourceText returns the text of a node of the script.
-func (r *interpreter) sourceText(n syntax.Node) Word {
-	return r.text.Slice(int(n.Pos().Offset()), int(n.End().Offset()))
+func (in *interpreter) sourceText(n syntax.Node) Word {
+	return in.text.Slice(int(n.Pos().Offset()), int(n.End().Offset()))
 }
 
 // expandWords expands the words of a command.
-func (r *interpreter) expandWords(list []*syntax.Word) (words []Word) {
+func (in *interpreter) expandWords(list []*syntax.Word) (words []Word) {
 	for _, w := range list {
-		words = append(words, r.expandWord(w)...)
+		words = append(words, in.expandWord(w)...)
 	}
 	return words
 }
 
-func (r *interpreter) expandWord(w *syntax.Word) []Word {
-	if items, ok := r.expandList(w); ok {
+func (in *interpreter) expandWord(w *syntax.Word) []Word {
+	if items, ok := in.expandList(w); ok {
 		return items
 	}
 
 	var splitter wordSplitter
 	for i, part := range w.Parts {
-		value := r.expandPart(part, false)
+		value := in.expandPart(part, false)
 		if _, variable := part.(*syntax.ParamExp); variable {
 			splitter.split(value)
 			continue
 		}
 
 		// Where continued lines were joined into one, a backslash escapes the space before the next word.
-		if i == 0 && strings.HasPrefix(r.sourceText(part).text, `\ `) {
+		if i == 0 && strings.HasPrefix(in.sourceText(part).text, `\ `) {
 			value = value.Slice(
 				len(value.text)-len(strings.TrimLeft(value.text, " ")),
 				len(value.text),
@@ -80,13 +80,13 @@ func (r *interpreter) expandWord(w *syntax.Word) []Word {
 
 	// A word that was not split has its home in the command, even if its text came from a variable.
 	if len(splitter.words) == 1 && !splitter.wasSplit {
-		splitter.words[0].Home = r.text.homeOf(int(w.Pos().Offset()), int(w.End().Offset()))
+		splitter.words[0].Home = in.text.homeOf(int(w.Pos().Offset()), int(w.End().Offset()))
 	}
 	return splitter.words
 }
 
 // expandList expands a word that is all of "$@" or "${NAME[@]}". The items keep their homes.
-func (r *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
+func (in *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 	parts := w.Parts
 	quotes, quoted := parts[0].(*syntax.DblQuoted)
 	if quoted && len(parts) == 1 {
@@ -103,13 +103,13 @@ func (r *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 		return nil, false
 	}
 
-	values, set := r.lookUp(p.Param.Value)
+	values, set := in.lookUp(p.Param.Value)
 	if !set {
 		return []Word{Unknown(p.Param.Value)}, true
 	}
 
 	for _, item := range values {
-		r.chargeWork(len(item.text) + 1)
+		in.chargeWork(len(item.text) + 1)
 		if quoted || (!strings.ContainsAny(item.text, " \t\n") && item.text != "") {
 			items = append(items, item)
 			continue
@@ -135,27 +135,27 @@ func transformsValue(p *syntax.ParamExp) bool {
 }
 
 // expandValue expands a word without dividing it, as in an assignment. The word may be nil.
-func (r *interpreter) expandValue(w *syntax.Word, quoted bool) Word {
+func (in *interpreter) expandValue(w *syntax.Word, quoted bool) Word {
 	if w == nil {
 		return Word{}
 	}
-	return r.expandParts(w.Parts, quoted)
+	return in.expandParts(w.Parts, quoted)
 }
 
-func (r *interpreter) expandParts(parts []syntax.WordPart, quoted bool) Word {
+func (in *interpreter) expandParts(parts []syntax.WordPart, quoted bool) Word {
 	var pieces []Word
 	for _, part := range parts {
-		pieces = append(pieces, r.expandPart(part, quoted))
+		pieces = append(pieces, in.expandPart(part, quoted))
 	}
 	return Join(pieces...)
 }
 
-func (r *interpreter) expandPart(part syntax.WordPart, quoted bool) (value Word) {
-	if r.err != nil {
+func (in *interpreter) expandPart(part syntax.WordPart, quoted bool) (value Word) {
+	if in.err != nil {
 		return Word{}
 	}
 
-	text := r.sourceText(part)
+	text := in.sourceText(part)
 	switch p := part.(type) {
 	case *syntax.Lit:
 		special := ""
@@ -166,12 +166,12 @@ func (r *interpreter) expandPart(part syntax.WordPart, quoted bool) (value Word)
 	case *syntax.SglQuoted:
 		value = text.Slice(strings.IndexByte(text.text, '\'')+1, len(text.text)-1)
 	case *syntax.DblQuoted:
-		value = r.expandParts(p.Parts, true)
+		value = in.expandParts(p.Parts, true)
 	case *syntax.ParamExp:
-		value = r.expandParameter(p, quoted).Through(text)
+		value = in.expandParameter(p, quoted).Through(text)
 	case *syntax.ArithmExp:
-		value = r.evalArithmetic(p.X).Through(text)
-		r.forgetAssigned(p)
+		value = in.evalArithmetic(p.X).Through(text)
+		in.forgetAssigned(p)
 	default: // $(NAME) is how Kubernetes refers to a variable
 		name := strings.TrimSuffix(strings.TrimPrefix(text.text, "$("), ")")
 		if name != strings.ToUpper(name) {
@@ -180,17 +180,17 @@ func (r *interpreter) expandPart(part syntax.WordPart, quoted bool) (value Word)
 		value = Unknown(name).Through(text)
 	}
 
-	r.chargeWork(len(value.text) + 1)
+	in.chargeWork(len(value.text) + 1)
 	return value
 }
 
 // expandParameter expands $NAME and its forms with a default or an alternative.
-func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
+func (in *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	if p.Param == nil {
 		return Unknown("")
 	}
 	name := p.Param.Value
-	items, set := r.lookUp(name)
+	items, set := in.lookUp(name)
 	if transformsValue(p) {
 		return Unknown(name)
 	}
@@ -198,7 +198,7 @@ func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	value := joinSpaced(items)
 	// An unset variable is unknown if the environment may still set it, or if the expansion has no default or
 	// alternative.
-	undecided := IsUnknown(value.text) || (!set && (r.hasOpenEnv || p.Exp == nil))
+	undecided := IsUnknown(value.text) || (!set && (in.hasOpenEnv || p.Exp == nil))
 	if undecided && !set {
 		return Unknown(name)
 	}
@@ -212,10 +212,10 @@ func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	}
 	switch op := strings.TrimPrefix(p.Exp.Op.String(), ":"); {
 	case op == "+" && set, op == "-" && !set:
-		return r.expandValue(p.Exp.Word, quoted)
+		return in.expandValue(p.Exp.Word, quoted)
 	case op == "=" && !set:
-		value = r.expandValue(p.Exp.Word, quoted)
-		r.variables[name] = []Word{value}
+		value = in.expandValue(p.Exp.Word, quoted)
+		in.variables[name] = []Word{value}
 		return value
 	case op == "+", op == "-", op == "=", op == "?" && set:
 		return value
@@ -224,46 +224,46 @@ func (r *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 }
 
 // lookUp returns the items of a variable or of the script's arguments. A scalar is one item.
-func (r *interpreter) lookUp(name string) (items []Word, set bool) {
+func (in *interpreter) lookUp(name string) (items []Word, set bool) {
 	n, err := strconv.Atoi(name)
 	switch {
 	case name == "@", name == "*":
-		return r.arguments, true
+		return in.arguments, true
 	case err != nil:
-		items, set = r.variables[name]
+		items, set = in.variables[name]
 		return items, set
-	case r.hasUnknownArgs && r.depth == 1:
+	case in.hasUnknownArgs && in.depth == 1:
 		return []Word{Unknown(name)}, true
-	case n < 1 || n > len(r.arguments):
+	case n < 1 || n > len(in.arguments):
 		return nil, false
 	}
-	return r.arguments[n-1 : n], true
+	return in.arguments[n-1 : n], true
 }
 
 // assign carries out an assignment.
-func (r *interpreter) assign(a *syntax.Assign) {
-	if a.Name == nil || a.Naked {
+func (in *interpreter) assign(node *syntax.Assign) {
+	if node.Name == nil || node.Naked {
 		return
 	}
 
-	name := a.Name.Value
+	name := node.Name.Value
 	var items []Word
-	if a.Append {
-		items = append(items, r.variables[name]...)
-		r.chargeWork(len(joinSpaced(items).text))
+	if node.Append {
+		items = append(items, in.variables[name]...)
+		in.chargeWork(len(joinSpaced(items).text))
 	}
 
 	switch {
-	case a.Index != nil:
+	case node.Index != nil:
 		items = []Word{Unknown(name)}
-	case a.Array != nil:
-		for _, element := range a.Array.Elems {
+	case node.Array != nil:
+		for _, element := range node.Array.Elems {
 			if element.Value != nil {
-				items = append(items, r.expandWord(element.Value)...)
+				items = append(items, in.expandWord(element.Value)...)
 			}
 		}
 	default:
-		items = []Word{Join(append(items, r.expandValue(a.Value, false))...)}
+		items = []Word{Join(append(items, in.expandValue(node.Value, false))...)}
 	}
-	r.variables[name] = items
+	in.variables[name] = items
 }

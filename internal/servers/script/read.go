@@ -109,7 +109,7 @@ type shellFunction struct {
 	wasCalled bool
 }
 
-func newReader(env Environment) *interpreter {
+func newInterpreter(env Environment) *interpreter {
 	r := &interpreter{
 		hasOpenEnv:    env.Open,
 		variables:     map[string][]Word{},
@@ -125,7 +125,7 @@ func newReader(env Environment) *interpreter {
 
 // Read returns the calls of a script whose arguments are unknown, with those of functions that it only defines.
 func Read(text string) ([]Call, error) {
-	r := newReader(Environment{})
+	r := newInterpreter(Environment{})
 	r.hasUnknownArgs = true
 	source := Plain(text)
 	for i := range source.origins {
@@ -143,192 +143,192 @@ func Read(text string) ([]Call, error) {
 
 // Run returns the calls that a command line stands for: those of its script if it is "sh -c", or else itself.
 func Run(words []Word, env Environment) ([]Call, error) {
-	r := newReader(env)
+	r := newInterpreter(env)
 	r.followCall(words)
 	return r.calls, r.err
 }
 
-func (r *interpreter) chargeWork(bytes int) {
-	r.workBytes += bytes
-	if r.workBytes > maxWork && r.err == nil {
-		r.err = usererr.New("the script's variables, loops and functions expand beyond the limit of %d MiB",
+func (in *interpreter) chargeWork(bytes int) {
+	in.workBytes += bytes
+	if in.workBytes > maxWork && in.err == nil {
+		in.err = usererr.New("the script's variables, loops and functions expand beyond the limit of %d MiB",
 			maxWork>>20).
 			Remedy(giveOnlyServer)
 	}
 }
 
 // withFrame reads a script or a function.
-func (r *interpreter) withFrame(text Word, arguments []Word, read func()) {
-	outer := r.frame
-	r.frame = frame{text, arguments, outer.depth + 1, map[string][]Word{}}
+func (in *interpreter) withFrame(text Word, arguments []Word, read func()) {
+	outer := in.frame
+	in.frame = frame{text, arguments, outer.depth + 1, map[string][]Word{}}
 	// Nesting that is too deep gets the same error as too much work.
-	if r.depth > maxDepth {
-		r.chargeWork(maxWork + 1)
+	if in.depth > maxDepth {
+		in.chargeWork(maxWork + 1)
 	}
-	if r.err == nil {
+	if in.err == nil {
 		read()
 	}
 
-	for name, items := range r.shadowedVariables {
-		r.variables[name] = items
+	for name, items := range in.shadowedVariables {
+		in.variables[name] = items
 		if items == nil {
-			delete(r.variables, name)
+			delete(in.variables, name)
 		}
 	}
-	r.frame = outer
+	in.frame = outer
 }
 
-func (r *interpreter) readScript(text Word, arguments []Word) {
-	r.chargeWork(len(text.text))
+func (in *interpreter) readScript(text Word, arguments []Word) {
+	in.chargeWork(len(text.text))
 	if err := CheckLength(text.text); err != nil {
-		r.err = err
+		in.err = err
 	}
-	r.withFrame(text, arguments, func() {
+	in.withFrame(text, arguments, func() {
 		file, err := syntax.NewParser().Parse(strings.NewReader(text.text), "")
 		if err != nil {
 			where, _ := errors.AsType[syntax.ParseError](err)
 			offset := int(where.Pos.Offset())
-			r.err = &SyntaxError{text.Slice(offset, offset+1).Used(), err}
+			in.err = &SyntaxError{text.Slice(offset, offset+1).Used(), err}
 			return
 		}
-		r.readStatements(file.Stmts)
+		in.readStatements(file.Stmts)
 	})
 }
 
-func (r *interpreter) readStatements(list []*syntax.Stmt) {
+func (in *interpreter) readStatements(list []*syntax.Stmt) {
 	for _, s := range list {
-		r.readStatement(s)
+		in.readStatement(s)
 	}
 }
 
-func (r *interpreter) readStatement(s *syntax.Stmt) {
-	r.chargeWork(1)
-	if s == nil || r.err != nil {
+func (in *interpreter) readStatement(s *syntax.Stmt) {
+	in.chargeWork(1)
+	if s == nil || in.err != nil {
 		return
 	}
-	if s.Background && !r.inBackground {
-		r.inBackground = true
-		defer func() { r.inBackground = false }()
+	if s.Background && !in.inBackground {
+		in.inBackground = true
+		defer func() { in.inBackground = false }()
 	}
 
 	switch c := s.Cmd.(type) {
 	case *syntax.CallExpr:
-		r.readSimpleCommand(c)
+		in.readSimpleCommand(c)
 	case *syntax.DeclClause:
-		r.declare(c)
+		in.declare(c)
 	case *syntax.BinaryCmd:
-		r.readBinary(c)
+		in.readBinary(c)
 	case *syntax.Block:
-		r.readStatements(c.Stmts)
+		in.readStatements(c.Stmts)
 	case *syntax.Subshell:
-		r.withIsolatedVariables(func() { r.readStatements(c.Stmts) })
+		in.withIsolatedVariables(func() { in.readStatements(c.Stmts) })
 	case *syntax.TimeClause:
-		r.readStatement(c.Stmt)
+		in.readStatement(c.Stmt)
 	case *syntax.IfClause:
-		r.readIf(c)
+		in.readIf(c)
 	case *syntax.CaseClause:
-		r.readCase(c)
+		in.readCase(c)
 	case *syntax.WhileClause:
-		r.readLoopOnce(c.Cond, c.Do)
+		in.readLoopOnce(c.Cond, c.Do)
 	case *syntax.ForClause:
-		r.readFor(c)
+		in.readFor(c)
 	case *syntax.ArithmCmd, *syntax.LetClause:
-		r.forgetAssigned(c)
+		in.forgetAssigned(c)
 	case *syntax.FuncDecl:
-		r.functions[c.Name.Value] = &shellFunction{text: r.text, body: c.Body}
+		in.functions[c.Name.Value] = &shellFunction{text: in.text, body: c.Body}
 	}
 }
 
 // declare carries out the assignments of export, local and the like. Those of local end with the function.
-func (r *interpreter) declare(c *syntax.DeclClause) {
+func (in *interpreter) declare(c *syntax.DeclClause) {
 	for _, a := range c.Args {
 		if c.Variant.Value == "local" && a.Name != nil {
-			if _, already := r.shadowedVariables[a.Name.Value]; !already {
-				r.shadowedVariables[a.Name.Value] = r.variables[a.Name.Value]
+			if _, already := in.shadowedVariables[a.Name.Value]; !already {
+				in.shadowedVariables[a.Name.Value] = in.variables[a.Name.Value]
 			}
 		}
 		if c.Variant.Value == "export" && a.Name != nil {
-			r.exportedNames[a.Name.Value] = true
+			in.exportedNames[a.Name.Value] = true
 		}
-		r.assign(a)
+		in.assign(a)
 	}
 }
 
 // copyVariables returns a copy of the variables.
-func (r *interpreter) copyVariables() map[string][]Word {
-	r.chargeWork(len(r.variables))
-	return maps.Clone(r.variables)
+func (in *interpreter) copyVariables() map[string][]Word {
+	in.chargeWork(len(in.variables))
+	return maps.Clone(in.variables)
 }
 
 // withIsolatedVariables reads something whose assignments do not outlast it.
-func (r *interpreter) withIsolatedVariables(read func()) {
-	outer := r.copyVariables()
+func (in *interpreter) withIsolatedVariables(read func()) {
+	outer := in.copyVariables()
 	read()
-	r.variables = outer
+	in.variables = outer
 }
 
 var commentStart = regexp.MustCompile(`\s#`)
 
-func (r *interpreter) readSimpleCommand(c *syntax.CallExpr) {
+func (in *interpreter) readSimpleCommand(c *syntax.CallExpr) {
 	// A comment ends a command even if it ends with a backslash, where the parser goes on.
 	for i := 1; i < len(c.Args); i++ {
-		if commentStart.MatchString(r.text.Slice(int(c.Args[i-1].End().Offset()), int(c.Args[i].Pos().Offset())).text) {
-			r.readSimpleCommand(&syntax.CallExpr{Assigns: c.Assigns, Args: c.Args[:i]})
-			r.readSimpleCommand(&syntax.CallExpr{Args: c.Args[i:]})
+		if commentStart.MatchString(in.text.Slice(int(c.Args[i-1].End().Offset()), int(c.Args[i].Pos().Offset())).text) {
+			in.readSimpleCommand(&syntax.CallExpr{Assigns: c.Assigns, Args: c.Args[:i]})
+			in.readSimpleCommand(&syntax.CallExpr{Args: c.Args[i:]})
 			return
 		}
 	}
 
-	words := r.expandWords(c.Args)
+	words := in.expandWords(c.Args)
 	run := func() {
 		for _, a := range c.Assigns {
-			r.assign(a)
+			in.assign(a)
 			if len(words) > 0 && a.Name != nil {
-				r.exportedNames[a.Name.Value] = true
+				in.exportedNames[a.Name.Value] = true
 			}
 		}
-		r.followCall(words)
+		in.followCall(words)
 	}
 
 	// Assignments before a command hold only for that command.
 	if len(words) > 0 && len(c.Assigns) > 0 {
-		r.withIsolatedVariables(run)
+		in.withIsolatedVariables(run)
 	} else {
 		run()
 	}
 }
 
 // followCall follows a simple command.
-func (r *interpreter) followCall(words []Word) {
-	if len(words) == 0 || r.followBuiltIn(words[0].text, words[1:]) {
+func (in *interpreter) followCall(words []Word) {
+	if len(words) == 0 || in.followBuiltIn(words[0].text, words[1:]) {
 		return
 	}
-	if f, ok := r.functions[words[0].text]; ok {
+	if f, ok := in.functions[words[0].text]; ok {
 		f.wasCalled = true
-		r.withFrame(f.text, words[1:], func() { r.readStatement(f.body) })
+		in.withFrame(f.text, words[1:], func() { in.readStatement(f.body) })
 		return
 	}
 
 	for name := range Assignments(words) {
-		r.exportedNames[name] = true
+		in.exportedNames[name] = true
 	}
 	scriptIndex := InlineScriptIndex(words)
 	if scriptIndex < 0 {
-		r.calls = append(r.calls, Call{
-			Words: words, Variables: r.copyVariables(), Exported: r.exportedNames, Repeated: r.inUnknownLoop,
-			Launcher: r.launcher, branchPath: slices.Clone(r.branchPath), inBackground: r.inBackground,
+		in.calls = append(in.calls, Call{
+			Words: words, Variables: in.copyVariables(), Exported: in.exportedNames, Repeated: in.inUnknownLoop,
+			Launcher: in.launcher, branchPath: slices.Clone(in.branchPath), inBackground: in.inBackground,
 		})
 		return
 	}
 
 	// The command starts a shell, so follow its script with the variables that the launcher sets.
-	outer := r.launcher
-	r.launcher = slices.Concat(outer, words[:scriptIndex])
-	r.withIsolatedVariables(func() {
-		maps.Copy(r.variables, Assignments(words[:scriptIndex]))
-		r.readScript(words[scriptIndex], words[min(scriptIndex+2, len(words)):]) // the word after the script is its $0
+	outer := in.launcher
+	in.launcher = slices.Concat(outer, words[:scriptIndex])
+	in.withIsolatedVariables(func() {
+		maps.Copy(in.variables, Assignments(words[:scriptIndex]))
+		in.readScript(words[scriptIndex], words[min(scriptIndex+2, len(words)):]) // the word after the script is its $0
 	})
-	r.launcher = outer
+	in.launcher = outer
 }
 
 var assignment = regexp.MustCompile(`^(?:-e|--env=)?([A-Za-z_]\w*)=`)
@@ -345,28 +345,28 @@ func Assignments(words []Word) map[string][]Word {
 }
 
 // followBuiltIn follows the shell's own commands that matter to the others.
-func (r *interpreter) followBuiltIn(name string, arguments []Word) bool {
+func (in *interpreter) followBuiltIn(name string, arguments []Word) bool {
 	switch name {
 	case "echo", "printf", ":": // their words only look like commands
 	case "eval":
-		r.readScript(joinSpaced(arguments), r.arguments)
+		in.readScript(joinSpaced(arguments), in.arguments)
 	case "set":
 		if len(arguments) > 0 && arguments[0].text == "--" {
-			r.arguments = arguments[1:]
+			in.arguments = arguments[1:]
 		}
 	case "shift":
 		n, err := strconv.Atoi(Join(arguments...).text)
 		if err != nil || n < 0 {
 			n = 1
 		}
-		r.arguments = r.arguments[min(n, len(r.arguments)):]
+		in.arguments = in.arguments[min(n, len(in.arguments)):]
 	case "unset":
 		for _, w := range arguments {
-			delete(r.variables, w.text)
+			delete(in.variables, w.text)
 		}
 	case "read":
 		for _, w := range arguments {
-			r.variables[w.text] = []Word{Unknown(w.text)}
+			in.variables[w.text] = []Word{Unknown(w.text)}
 		}
 	default:
 		return false

@@ -113,12 +113,12 @@ func (w Word) Slice(i, j int) Word {
 // Join concatenates words. The result has no home.
 func Join(words ...Word) Word {
 	var text strings.Builder
-	var from []byteOrigin
+	var origins []byteOrigin
 	for _, w := range words {
 		text.WriteString(w.text)
-		from = append(from, w.origins...)
+		origins = append(origins, w.origins...)
 	}
-	return Word{text: text.String(), origins: from}
+	return Word{text: text.String(), origins: origins}
 }
 
 func joinSpaced(words []Word) Word {

@@ -22,25 +22,25 @@ type Change struct {
 }
 
 // Word returns the flag as one word.
-func (h Change) Word() string {
-	if h.Value == "" {
-		return h.Option
+func (c Change) Word() string {
+	if c.Value == "" {
+		return c.Option
 	}
-	return h.Option + "=" + h.Value
+	return c.Option + "=" + c.Value
 }
 
 // SizesHostCache reports whether the change may give the server a larger host cache.
-func (h Change) SizesHostCache() bool {
-	return h.Option != "" &&
+func (c Change) SizesHostCache() bool {
+	return c.Option != "" &&
 		slices.Contains(
 			[]string{offloadFlag, transferFlag, "enable-hierarchical-cache", "hicache-ratio", "hicache-size"},
-			h.Name,
+			c.Name,
 		)
 }
 
 // Displaces reports whether a change would overwrite the command's connector between the pools
 // (VllmConfig._post_init_kv_transfer_config). The result says what to do instead.
-func (c *Command) Displaces(change Change) (instead string, displaces bool) {
+func (c *Command) Displaces(change Change) (advice string, displaces bool) {
 	if change.Name != offloadFlag || change.Option == "" || !c.hasHandOffConnector() {
 		return "", false
 	}
@@ -83,23 +83,23 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 		var words []script.Word
 		affected, inPlace := next.Affected(change)
 		needsInsert := !inPlace && change.Option != ""
-		for _, a := range next.arguments {
-			if needsInsert && a.IsFlag() {
+		for _, arg := range next.arguments {
+			if needsInsert && arg.IsFlag() {
 				words = append(words, script.Plain(change.Word()))
 				needsInsert = false
 			}
 
 			// An affected argument gets the new value, as --flag=value or as two words, or else it is dropped.
-			switch last := a.Words[len(a.Words)-1]; {
-			case !slices.ContainsFunc(affected, func(other Argument) bool { return other.Name == a.Name }):
-				words = append(words, a.Words...)
-			case inPlace && len(a.Words) == 1:
+			switch last := arg.Words[len(arg.Words)-1]; {
+			case !slices.ContainsFunc(affected, func(other Argument) bool { return other.Name == arg.Name }):
+				words = append(words, arg.Words...)
+			case inPlace && len(arg.Words) == 1:
 				words = append(words, script.Join(
-					last.Slice(0, len(last.Text())-len(a.Value.Text())),
+					last.Slice(0, len(last.Text())-len(arg.Value.Text())),
 					script.Plain(change.Value),
 				))
 			case inPlace:
-				words = append(words, a.Words[0], script.Plain(change.Value))
+				words = append(words, arg.Words[0], script.Plain(change.Value))
 			}
 		}
 		if needsInsert {
@@ -137,12 +137,12 @@ type Revision struct {
 }
 
 // Changes returns the fewest changes that give the command some settings, as JSON by key, and make it
-// start the given number of independent engines. It keeps the keys that settings lacks, and the model, which is m
+// start the given number of independent engines. It keeps the keys that settings lacks, and the model, which is model
 // or unknown. If reading the result back gives other settings, it returns an error with the changes.
-func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, engines int) (r Revision, err error) {
-	original, _, err := c.settings(m)
+func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage, engines int) (rev Revision, err error) {
+	original, _, err := c.settings(model)
 	if err != nil {
-		return r, err
+		return rev, err
 	}
 
 	// The wanted settings are the command's own with the new ones on top. A null for speculative decoding clears that
@@ -156,7 +156,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 	maps.Copy(want, settings)
 	want["engine.rules"] = c.rulesForRankFlags(settings["engine.rules"])
 	if original[tunable.Weights] == nil &&
-		strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(m) {
+		strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(model) {
 		delete(want, tunable.Weights) // the checkpoint names its own method
 	}
 
@@ -165,7 +165,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 	for _, key := range slices.Sorted(maps.Keys(flagless)) {
 		if key != "engine.rules" &&
 			strings.Trim(string(original[key]), `"`) != strings.Trim(string(want[key]), `"`) {
-			r.Flagless = append(r.Flagless, key)
+			rev.Flagless = append(rev.Flagless, key)
 		}
 	}
 
@@ -173,9 +173,9 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 	const maxRounds = 5
 	originalRules := c.layoutRules()
 	for range maxRounds {
-		current, replicas, err := c.settings(m)
+		current, replicas, err := c.settings(model)
 		if err != nil {
-			return r, err
+			return rev, err
 		}
 		current["engine.rules"] = want["engine.rules"]
 		if gpu, named := want[gpuKey]; named { // no flag sets it, but it decides among flags
@@ -189,22 +189,22 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 			changes = c.fixLayoutFlags(originalRules)
 		}
 		if len(changes) == 0 {
-			return r, connectorErr
+			return rev, connectorErr
 		}
 
 		obsolete = nil
 		for _, change := range changes {
-			r.Changes = append(
-				slices.DeleteFunc(r.Changes, func(earlier Change) bool { return earlier.Name == change.Name }),
+			rev.Changes = append(
+				slices.DeleteFunc(rev.Changes, func(earlier Change) bool { return earlier.Name == change.Name }),
 				change,
 			)
 		}
 		c, err = c.With(changes...)
 		if err != nil {
-			return r, err
+			return rev, err
 		}
 	}
-	return r, fmt.Errorf("--%s does not give the server the simulated setting", r.Changes[len(r.Changes)-1].Name)
+	return rev, fmt.Errorf("--%s does not give the server the simulated setting", rev.Changes[len(rev.Changes)-1].Name)
 }
 
 // preserveConnectors leaves out a change of --kv-transfer-config that would lose the connector between the

@@ -227,7 +227,7 @@ func (o *offloadTranslator) resolveConnectors() []kvConnector {
 
 	o.flag = sizeFlag
 	return append(
-		slices.DeleteFunc(connectors, func(replacement kvConnector) bool { return !replacement.isHandOff() }),
+		slices.DeleteFunc(connectors, func(k kvConnector) bool { return !k.isHandOff() }),
 		replacement,
 	)
 }

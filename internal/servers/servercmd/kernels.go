@@ -54,7 +54,7 @@ func (t *translator) translateKernels(c *Command) {
 		expertFormat = t.model.Weights[arch.Experts]
 	}
 	precisionApplies := t.remaining[names.moe] == "" || t.remaining[names.moe] == names.mxfp8
-	switch i := slices.IndexFunc(moeBackends, func(b [2]string) bool { return b[0] == t.remaining[names.moe] }); {
+	switch i := slices.IndexFunc(moeBackends, func(pair [2]string) bool { return pair[0] == t.remaining[names.moe] }); {
 	case precisionApplies && t.remaining[mxfp4PrecisionFlag] == "bf16":
 		t.take(names.moe)
 		t.setKey(mxfp4PrecisionFlag, moeKey, "trtllm")
@@ -118,7 +118,7 @@ func (t *translator) translateMoEVariables(c *Command, expertFormat precision.Fo
 
 	// Each variable applies to experts of one format, and selects a backend at 1, or at 0. The last row that applies
 	// wins.
-	for _, v := range []struct {
+	for _, variable := range []struct {
 		name    string
 		format  precision.Format
 		on, off string
@@ -131,66 +131,66 @@ func (t *translator) translateMoEVariables(c *Command, expertFormat precision.Fo
 		{prefix + "MXFP4_MXFP8", precision.MXFP4, "trtllm_mxfp8", ""},
 		{"VLLM_MXFP4_USE_MARLIN", precision.MXFP4, "marlin", ""},
 	} {
-		backend := map[string]string{"1": v.on, "0": v.off}[values[v.name].Text()]
-		if backend == "" || v.format != expertFormat {
+		backend := map[string]string{"1": variable.on, "0": variable.off}[values[variable.name].Text()]
+		if backend == "" || variable.format != expertFormat {
 			continue
 		}
 		t.Settings = append(slices.DeleteFunc(t.Settings, func(s Setting) bool { return s.Key == moeKey }),
-			Setting{v.name, moeKey, backend})
+			Setting{variable.name, moeKey, backend})
 		t.Unmodelled = slices.DeleteFunc(t.Unmodelled, func(name string) bool {
-			return name == v.name || name == variant
+			return name == variable.name || name == variant
 		})
 	}
 }
 
 // writeKernels writes the flags that choose kernels.
-func (c *commandBuilder) writeKernels() {
-	names := kernelFlagsOf[c.syntax.name]
-	if c.syntax.name == "sglang" {
-		c.writeGraphsSGLang()
+func (b *commandBuilder) writeKernels() {
+	names := kernelFlagsOf[b.syntax.name]
+	if b.syntax.name == "sglang" {
+		b.writeGraphsSGLang()
 	}
-	if c.peek(graphKey) == "0" {
-		c.take(graphKey)
-		c.addFlag(names.eager)
+	if b.peek(graphKey) == "0" {
+		b.take(graphKey)
+		b.addFlag(names.eager)
 	}
 
-	m, err := arch.Find(c.model)
+	m, err := arch.Find(b.model)
 	hasMXFP4Experts := err == nil && m.Weights[arch.Experts] == precision.MXFP4
-	switch backend := c.peek(moeKey); {
+	switch backend := b.peek(moeKey); {
 	case backend == "trtllm_mxfp8":
-		c.take(moeKey)
-		c.addFlag(names.moe, names.mxfp8)
-	case backend == "trtllm" && hasMXFP4Experts && c.syntax.name == "sglang":
-		c.take(moeKey)
-		c.addFlag(mxfp4PrecisionFlag, "bf16")
+		b.take(moeKey)
+		b.addFlag(names.moe, names.mxfp8)
+	case backend == "trtllm" && hasMXFP4Experts && b.syntax.name == "sglang":
+		b.take(moeKey)
+		b.addFlag(mxfp4PrecisionFlag, "bf16")
 	}
-	if i := slices.IndexFunc(moeBackends, func(b [2]string) bool { return b[1] == c.peek(moeKey) }); i >= 0 {
-		c.take(moeKey)
-		c.addFlag(names.moe, moeBackends[i][0])
+	if i := slices.IndexFunc(moeBackends, func(pair [2]string) bool { return pair[1] == b.peek(moeKey) }); i >= 0 {
+		b.take(moeKey)
+		b.addFlag(names.moe, moeBackends[i][0])
 	}
 
-	if c.take(linearKey) == "awq" {
-		c.take("latency.weights")
-		c.addFlag("quantization", "awq")
+	if b.take(linearKey) == "awq" {
+		b.take("latency.weights")
+		b.addFlag("quantization", "awq")
 	}
 }
 
 // writeGraphsSGLang is the inverse of [translator.translateGraphsSGLang]. Version 0.5 has one flag for all graphs.
-func (c *commandBuilder) writeGraphsSGLang() {
-	if c.peek("engine.rules") == "sglang-0.5" {
-		c.take(prefillGraphKey) // these rules have no graphs for prompts
+func (b *commandBuilder) writeGraphsSGLang() {
+	if b.peek("engine.rules") == "sglang-0.5" {
+		b.take(prefillGraphKey) // these rules have no graphs for prompts
 		return
 	}
 
-	noDecodeGraphs := c.peek(graphKey) == "0"
+	noDecodeGraphs := b.peek(graphKey) == "0"
 	if noDecodeGraphs {
-		c.take(graphKey)
-		c.addFlag("disable-decode-cuda-graph")
+		b.take(graphKey)
+		b.addFlag("disable-decode-cuda-graph")
 	}
 
-	prefillSize := c.peek(prefillGraphKey)
+	prefillSize := b.peek(prefillGraphKey)
 	if prefillSize == "0" || (prefillSize == "" && noDecodeGraphs) {
-		c.take(prefillGraphKey)
-		c.addFlag("disable-prefill-cuda-graph")
+		b.take(prefillGraphKey)
+		b.addFlag("disable-prefill-cuda-graph")
 	}
 }

@@ -62,8 +62,8 @@ func (c *Command) layoutRules() []layoutRule {
 
 // violatesRule reports whether the command has a rule's subject, but not its layout.
 func (c *Command) violatesRule(rule layoutRule) bool {
-	subject := strings.Fields(rule.flags)[0]
-	return !rule.isMet && c.Argument(subject).Name != "" && matchesAny(rule.valuePatterns, c.flagValues[subject])
+	mainFlag := strings.Fields(rule.flags)[0]
+	return !rule.isMet && c.Argument(mainFlag).Name != "" && matchesAny(rule.valuePatterns, c.flagValues[mainFlag])
 }
 
 var draftTP = regexp.MustCompile(`("draft_tensor_parallel_size"\s*:\s*)([2-9]|\d\d+)\b`)

@@ -193,17 +193,17 @@ func (t *translator) takeContextOverrides(flag string, modelContext int) int {
 }
 
 // writeLimits is the inverse of [translator.translateLimits].
-func (c *commandBuilder) writeLimits() {
-	if c.syntax.name == "sglang" && c.take(encoderModeKey) == "data" {
-		c.addFlag(dpEncoderFlag)
+func (b *commandBuilder) writeLimits() {
+	if b.syntax.name == "sglang" && b.take(encoderModeKey) == "data" {
+		b.addFlag(dpEncoderFlag)
 	}
-	if c.take(autoFitKey) == "true" && c.peek("engine.max_model_len") == "" && c.syntax.name == "vllm" {
-		c.addFlag("max-model-len", "auto")
+	if b.take(autoFitKey) == "true" && b.peek("engine.max_model_len") == "" && b.syntax.name == "vllm" {
+		b.addFlag("max-model-len", "auto")
 	}
-	if positions := c.take(positionsKey); positions != "" && positions != "0" {
-		flag := contextFlagsOf[c.syntax.name].overrides
-		c.addFlag(flag, fmt.Sprintf(`{"max_position_embeddings": %s}`, positions))
-		c.addNote(
+	if positions := b.take(positionsKey); positions != "" && positions != "0" {
+		flag := contextFlagsOf[b.syntax.name].overrides
+		b.addFlag(flag, fmt.Sprintf(`{"max_position_embeddings": %s}`, positions))
+		b.addNote(
 			"A context beyond the checkpoint's needs RoPE scaling: add the rope_parameters of its model card to --%s.",
 			flag)
 	}

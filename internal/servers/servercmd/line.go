@@ -59,27 +59,27 @@ type lineArgument struct {
 
 // Line returns the user's command with the changes that some settings need, or else a new command.
 // Only the notes are set if the engine has no table.
-func (v *Variables) Line(s Server) *Line {
-	builder := composeCommand(s.Engine, s.Settings)
-	line := &Line{variables: v, syntax: builder.syntax, Role: s.Role}
+func (v *Variables) Line(server Server) *Line {
+	builder := composeCommand(server.Engine, server.Settings)
+	line := &Line{variables: v, syntax: builder.syntax, Role: server.Role}
 	command := &Command{syntax: builder.syntax, isPasted: true}
 	flagless := slices.Sorted(maps.Keys(builder.remaining))
 
 	// Start from the user's command if it is for the same engine, and otherwise from the composed one.
 	switch {
 	case builder.syntax == nil:
-		line.addMissing("It has no command for %s: start that with the settings in its comments.", s.Engine)
-	case s.Own != nil && s.Own.syntax == builder.syntax:
-		s.Own = s.resizeLMCache()
-		command, flagless = line.reviseUserCommand(s)
+		line.addMissing("It has no command for %s: start that with the settings in its comments.", server.Engine)
+	case server.Own != nil && server.Own.syntax == builder.syntax:
+		server.Own = server.resizeLMCache()
+		command, flagless = line.reviseUserCommand(server)
 	default:
 		line.Notes = builder.notes
 		line.Missing = builder.missing
 		if err := command.parse(plainWords(builder.words[2:]...)); err != nil {
 			line.addMissing("The server will refuse its command: %s.", usererr.Of(err).Statement())
 		}
-		if s.Own != nil {
-			command.arguments = append(command.arguments, line.portableArguments(s.Own)...)
+		if server.Own != nil {
+			command.arguments = append(command.arguments, line.portableArguments(server.Own)...)
 		}
 	}
 
@@ -87,19 +87,19 @@ func (v *Variables) Line(s Server) *Line {
 		line.addMissing("It does not start the shared store: provide one of the size and the speed that cluster.cache.storage states.")
 	}
 	for _, key := range flagless {
-		if value := string(s.Settings[key]); value != "0" && value != "" &&
+		if value := string(server.Settings[key]); value != "0" && value != "" &&
 			key != gpuKey && !line.hasVariableForKey(key) {
 			line.addNote("No flag sets %s: %s.", key, value)
 		}
 	}
 
 	if builder.syntax != nil {
-		line.copyArguments(command, s)
-		line.addCheckpointFlags(s)
-		line.copyEnvironment(cmp.Or(s.Own, command))
-		line.setKeyVariables(s.Settings)
-		line.supplyNeeds(s.Needs, cmp.Or(s.Own, command))
-		line.requireAPIKey(s.ClientKey)
+		line.copyArguments(command, server)
+		line.addCheckpointFlags(server)
+		line.copyEnvironment(cmp.Or(server.Own, command))
+		line.setKeyVariables(server.Settings)
+		line.supplyNeeds(server.Needs, cmp.Or(server.Own, command))
+		line.requireAPIKey(server.ClientKey)
 		line.findClaims(command)
 	}
 
@@ -179,27 +179,27 @@ var dynamoFlag = regexp.MustCompile(
 		`(request|event)-plane$|custom-jinja-template$|use-\w+-tokenizer$|(no-)?(enable-local-indexer|durable-kv-events)$|dump-config-to$)`)
 
 // copyArguments keeps the model, and the flags that do not depend on a server's place or role.
-func (l *Line) copyArguments(c *Command, s Server) {
-	option := "--" + c.syntax.modelFlag
-	model := []string{l.modelWord(c, s)}
-	if c.syntax != vllm {
+func (l *Line) copyArguments(command *Command, server Server) {
+	option := "--" + command.syntax.modelFlag
+	model := []string{l.modelWord(command, server)}
+	if command.syntax != vllm {
 		model = []string{option, model[0]}
 	}
-	l.arguments = []lineArgument{{c.syntax.modelFlag, model}}
+	l.arguments = []lineArgument{{command.syntax.modelFlag, model}}
 
 	var replaced, dynamoOnly, retired []string
-	for _, a := range c.arguments {
+	for _, a := range command.arguments {
 		flag, _, _ := strings.Cut(a.Name, ".")
 		switch {
-		case flag == c.syntax.modelFlag, flag == "disaggregation-mode":
+		case flag == command.syntax.modelFlag, flag == "disaggregation-mode":
 		case slices.Contains(placementFlags, flag):
 			replaced = append(replaced, "--"+flag)
-		case c.syntax == vllm && retiredOption(a) != "":
+		case command.syntax == vllm && retiredOption(a) != "":
 			retired = append(retired, retiredOption(a))
-		case c.IsDynamo() && dynamoFlag.MatchString(flag):
+		case command.IsDynamo() && dynamoFlag.MatchString(flag):
 			dynamoOnly = append(dynamoOnly, "--"+flag)
 		default:
-			l.arguments = append(l.arguments, l.maskArgument(c, a))
+			l.arguments = append(l.arguments, l.maskArgument(command, a))
 		}
 	}
 
@@ -223,8 +223,8 @@ func (l *Line) copyArguments(c *Command, s Server) {
 	}
 
 	l.addDefaultEventsAddress()
-	if c.syntax == vllm {
-		l.setConnector(c, s)
+	if command.syntax == vllm {
+		l.setConnector(command, server)
 	}
 }
 
@@ -241,32 +241,32 @@ func expandHome(c *Command, value string) string {
 }
 
 // maskArgument hides the secrets of a flag's values.
-func (l *Line) maskArgument(c *Command, a Argument) lineArgument {
-	masked := lineArgument{name: a.Name}
-	for i, w := range a.Words {
+func (l *Line) maskArgument(command *Command, arg Argument) lineArgument {
+	masked := lineArgument{name: arg.Name}
+	for i, w := range arg.Words {
 		option, value := "", w.Text()
 		switch {
-		case a.Name == "":
+		case arg.Name == "":
 			masked.words = append(masked.words, value)
 			continue
 		case i == 0:
 			// The first word is the option, and ends in the value if there is no other word.
 			attachedLen := 0
-			if len(a.Words) == 1 {
-				attachedLen = len(a.Value.Text())
+			if len(arg.Words) == 1 {
+				attachedLen = len(arg.Value.Text())
 			}
 			option, value = value[:len(value)-attachedLen], value[len(value)-attachedLen:]
 		default:
-			value = expandHome(c, value)
+			value = expandHome(command, value)
 		}
 
-		hidden := l.variables.Hide("--"+a.Name, value)
-		if a.Name == "api-key" && hidden != "" {
+		hidden := l.variables.Hide("--"+arg.Name, value)
+		if arg.Name == "api-key" && hidden != "" {
 			l.Key = cmp.Or(l.Key, hidden)
 		}
 
 		// A secret becomes a word of its own, unless it begins with a dash and would then read as a flag.
-		if separable := isSecret(a.Name) && strings.HasSuffix(option, "=") && value != "" && value[0] != '-'; separable {
+		if separable := isSecret(arg.Name) && strings.HasSuffix(option, "=") && value != "" && value[0] != '-'; separable {
 			masked.words = append(masked.words, strings.TrimSuffix(option, "="))
 			option = ""
 		}

@@ -35,19 +35,19 @@ func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
 }
 
 // setConnector gives vLLM the KV connector of its role. One that the user's pool of that role has stays.
-func (l *Line) setConnector(c *Command, s Server) {
+func (l *Line) setConnector(command *Command, server Server) {
 	const nixl = "NixlConnector"
-	kvRole := map[string]string{Prefill: "kv_producer", Decode: "kv_consumer"}[s.Role]
-	if l.keepOffloading(c, nixl, kvRole) {
+	kvRole := map[string]string{Prefill: "kv_producer", Decode: "kv_consumer"}[server.Role]
+	if l.keepOffloading(command, nixl, kvRole) {
 		return
 	}
 
 	// Keep the user's connector if the role is unchanged, or if neither the old nor the new server hands KV over.
-	userConnector := c.flagValues[transferFlag+".kv_connector"]
-	connectsPools := s.OwnRole != "" || c.Role() != "" || userConnector == nixl
-	keepsRole := s.Role == s.OwnRole && (s.Role != "" || c.Role() == "")
+	userConnector := command.flagValues[transferFlag+".kv_connector"]
+	connectsPools := server.OwnRole != "" || command.Role() != "" || userConnector == nixl
+	keepsRole := server.Role == server.OwnRole && (server.Role != "" || command.Role() == "")
 	keepsConnector := l.hasFlag(transferFlag) && keepsRole
-	if keepsConnector || (s.Role == "" && !connectsPools) {
+	if keepsConnector || (server.Role == "" && !connectsPools) {
 		l.Connector = userConnector
 	} else {
 		if l.hasFlag(transferFlag) && !connectsPools {
@@ -57,7 +57,7 @@ func (l *Line) setConnector(c *Command, s Server) {
 	}
 
 	switch {
-	case s.Role == "":
+	case server.Role == "":
 		return
 	case !keepsConnector:
 		l.Connector = nixl
@@ -74,7 +74,7 @@ func (l *Line) setConnector(c *Command, s Server) {
 	}
 
 	if l.hasFlag(offloadFlag) {
-		l.joinOffloading(c, kvRole)
+		l.joinOffloading(command, kvRole)
 	}
 }
 

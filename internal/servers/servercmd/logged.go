@@ -17,15 +17,15 @@ import (
 )
 
 // FromLog is [FromReport] for a log with arguments, which also has the user's model and unmodelled flags.
-func FromLog(r *serverinfo.Report) (c *Command, reportedKeys []string, err error) {
-	c, reportedKeys, err = FromReport(&r.Server)
-	if err != nil && r.Log.HasDefaults {
+func FromLog(report *serverinfo.Report) (c *Command, reportedKeys []string, err error) {
+	c, reportedKeys, err = FromReport(&report.Server)
+	if err != nil && report.Log.HasDefaults {
 		return nil, nil, err
 	}
 	c.IsLogged = true
-	c.CheckpointBytes = int64(r.Log.CheckpointBytes)
+	c.CheckpointBytes = int64(report.Log.CheckpointBytes)
 
-	arguments := gjson.Parse(r.Log.Arguments)
+	arguments := gjson.Parse(report.Log.Arguments)
 	model := cmp.Or(
 		arguments.Get("model_tag").Str,
 		arguments.Get("model_path").Str,
@@ -35,7 +35,7 @@ func FromLog(r *serverinfo.Report) (c *Command, reportedKeys []string, err error
 
 	// If the log lists the defaults too, start from the flags that [FromReport] has read.
 	for _, a := range c.arguments {
-		if r.Log.HasDefaults && a.Name != c.syntax.modelFlag {
+		if report.Log.HasDefaults && a.Name != c.syntax.modelFlag {
 			words = append(words, a.Words...)
 		}
 	}
@@ -44,13 +44,13 @@ func FromLog(r *serverinfo.Report) (c *Command, reportedKeys []string, err error
 	for key, value := range arguments.ForEach {
 		name := strings.ReplaceAll(key.Str, "_", "-")
 		f := cmp.Or(spellings["--"+name].flagSpec, &flagSpec{kind: kindList})
-		isFromUser := !r.Log.HasDefaults || (value.Str != model && isUserSet(name, f, value))
+		isFromUser := !report.Log.HasDefaults || (value.Str != model && isUserSet(name, f, value))
 		if isFromUser && !slices.Contains(notFlags, name) {
 			words = append(words, plainWords(loggedWords(name, f, value)...)...)
 		}
 	}
 
-	c.Resolved = gjson.Parse(r.Log.Stated)
+	c.Resolved = gjson.Parse(report.Log.Stated)
 
 	// vLLM may choose these values itself, so they need not be among the arguments.
 	for _, s := range [][2]string{{"enable_prefix_caching", "false"}, {"enforce_eager", "true"}} {

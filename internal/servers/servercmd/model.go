@@ -75,9 +75,9 @@ func (l *Line) addCheckpointFlags(s Server) {
 // modelWord returns the placeholder of the variable that holds a line's checkpoint. If the user's command has its
 // own variable for that, or another use for MODEL, the model stays as it is written.
 func (l *Line) modelWord(c *Command, s Server) string {
-	v := l.variables
+	variables := l.variables
 	model, _ := s.checkpointAndRevision()
-	model = v.Hide("--"+c.syntax.modelFlag, expandHome(c, model))
+	model = variables.Hide("--"+c.syntax.modelFlag, expandHome(c, model))
 	if strings.HasPrefix(model, "-") {
 		model = "./" + model
 	}
@@ -96,12 +96,12 @@ func (l *Line) modelWord(c *Command, s Server) string {
 	}
 
 	// Lines with the same checkpoint share a variable. Further checkpoints get MODEL_2, MODEL_3 and so on.
-	for i, existing := range v.checkpoints {
+	for i, existing := range variables.checkpoints {
 		if existing == checkpoint {
 			return script.Unknown(checkpoint.Name).Text()
 		}
 		checkpoint.Name = fmt.Sprint(modelVariable, "_", i+2)
 	}
-	v.checkpoints = append(v.checkpoints, checkpoint)
+	variables.checkpoints = append(variables.checkpoints, checkpoint)
 	return script.Unknown(checkpoint.Name).Text()
 }

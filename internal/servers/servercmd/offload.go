@@ -22,14 +22,14 @@ const (
 
 // setHostCache sets one of the keys that size the host's KV cache, and clears the others. The engines'
 // own offloading stores in the background.
-func (t *translator) setHostCache(name, key string, value float64) {
+func (t *translator) setHostCache(flag, key string, value float64) {
 	for _, other := range []string{"l1_blocks", "l1_gib", "l1_ratio"} {
 		if other != key {
-			t.setKey(name, "cluster.cache."+other, 0)
+			t.setKey(flag, "cluster.cache."+other, 0)
 		}
 	}
-	t.setKey(name, "cluster.cache."+key, Decimal(value))
-	t.setKey(name, storeRateKey, ".inf")
+	t.setKey(flag, "cluster.cache."+key, Decimal(value))
+	t.setKey(flag, storeRateKey, ".inf")
 }
 
 // HostGiBPerGPU returns the size of a host cache that the command states for each GPU, as LMCache's variable and
@@ -53,7 +53,7 @@ func (c *Command) HostGiBPerGPU() float64 {
 }
 
 // enableSharedStore opens the section of a store. No command states its size, so the configuration asks for that.
-func (t *translator) enableSharedStore(name string) { t.setKey(name, StoreKey, "{}") }
+func (t *translator) enableSharedStore(flag string) { t.setKey(flag, StoreKey, "{}") }
 
 // translateOffloadSGLang translates HiCache. --hicache-size counts 10⁹ bytes for each GPU.
 func translateOffloadSGLang(t *translator, gpus float64) {
@@ -90,25 +90,25 @@ func translateOffloadSGLang(t *translator, gpus float64) {
 }
 
 // takeStore reports whether the settings have a shared store. Its keys have no flags, so they stay.
-func (c *commandBuilder) takeStore() bool {
-	gib, perGPU := c.peek(StoreKey+".gib"), c.peek(StoreKey+".gib_per_gpu")
-	unsized := c.take(StoreKey) != "" && gib+perGPU == ""
-	c.usesStore = unsized || positiveOrZero(gib)+positiveOrZero(perGPU) > 0
-	return c.usesStore
+func (b *commandBuilder) takeStore() bool {
+	gib, perGPU := b.peek(StoreKey+".gib"), b.peek(StoreKey+".gib_per_gpu")
+	unsized := b.take(StoreKey) != "" && gib+perGPU == ""
+	b.usesStore = unsized || positiveOrZero(gib)+positiveOrZero(perGPU) > 0
+	return b.usesStore
 }
 
 // takeHostModes takes the keys that say how a host memory is written, and how it is divided.
-func (c *commandBuilder) takeHostModes() (writesBack, perGPU bool) {
-	return c.take(hostWriteKey) == "back", c.take(perGPUKey) == "true"
+func (b *commandBuilder) takeHostModes() (writesBack, perGPU bool) {
+	return b.take(hostWriteKey) == "back", b.take(perGPUKey) == "true"
 }
 
 // composeOffloadVLLM is the inverse of [translateOffloadVLLM].
-func composeOffloadVLLM(c *commandBuilder, ranks int) {
+func composeOffloadVLLM(b *commandBuilder, ranks int) {
 	var writesBack, perGPU bool
-	gib, needsStore := positiveOrZero(c.peek(hostSizeKey))/float64(ranks), c.takeStore()
+	gib, needsStore := positiveOrZero(b.peek(hostSizeKey))/float64(ranks), b.takeStore()
 	if gib > 0 {
-		c.take(hostSizeKey)
-		writesBack, perGPU = c.takeHostModes()
+		b.take(hostSizeKey)
+		writesBack, perGPU = b.takeHostModes()
 	}
 
 	var connectors []string
@@ -121,38 +121,38 @@ func composeOffloadVLLM(c *commandBuilder, ranks int) {
 			fmt.Sprintf(`%s,"lazy_offload":%t`, sizeJSON(gib), writesBack),
 		))
 		if !perGPU {
-			c.addNote("Only %s writes back, and it holds an MLA cache once per GPU: simulate that with %s.",
+			b.addNote("Only %s writes back, and it holds an MLA cache once per GPU: simulate that with %s.",
 				simpleOffloadConnector, perGPUKey)
 		}
-	case needsStore && c.rankSpansNodes(): // vLLM's _reject_workers_across_nodes rules out a folder
+	case needsStore && b.rankSpansNodes(): // vLLM's _reject_workers_across_nodes rules out a folder
 		connectors = append(connectors, offloadingJSON(gib, ""))
 	case needsStore:
-		c.addNote("Replace KV_STORE_DIR by a folder that the servers of a store share.")
+		b.addNote("Replace KV_STORE_DIR by a folder that the servers of a store share.")
 		tiers := `,"spec_name":"TieringOffloadingSpec","secondary_tiers":[{"type":"fs","root_dir":"KV_STORE_DIR"}]`
 		connectors = append(connectors, offloadingJSON(gib, tiers))
 		needsStore = false
 	default:
-		c.addFlag(offloadFlag, Decimal(gib))
+		b.addFlag(offloadFlag, Decimal(gib))
 	}
 
 	if needsStore {
-		c.addNote("Name your Mooncake Store in the file of MOONCAKE_CONFIG_PATH.")
+		b.addNote("Name your Mooncake Store in the file of MOONCAKE_CONFIG_PATH.")
 		connectors = append(connectors, connectorJSON(mooncakeStoreConnector, "kv_both", ""))
 	}
 	if connectors != nil {
-		c.addFlag(transferFlag, joinConnectors("kv_both", connectors...))
+		b.addFlag(transferFlag, joinConnectors("kv_both", connectors...))
 	}
 }
 
 const gpuKey = "latency.gpu"
 
 // rankSpansNodes reports whether one node is too small for the GPUs of a data-parallel rank.
-func (c *commandBuilder) rankSpansNodes() bool {
+func (b *commandBuilder) rankSpansNodes() bool {
 	gpusPerNode := deploy.NodeGPUs(nil)
-	if gpu, err := predict.GPU(c.peek(gpuKey)); err == nil {
+	if gpu, err := predict.GPU(b.peek(gpuKey)); err == nil {
 		gpusPerNode = deploy.NodeGPUs(&gpu)
 	}
-	return c.peekCount("engine.tensor_parallel_size")*c.peekCount("latency.pipeline_parallel_size") > gpusPerNode
+	return b.peekCount("engine.tensor_parallel_size")*b.peekCount("latency.pipeline_parallel_size") > gpusPerNode
 }
 
 func sizeJSON(gib float64) string { return `"cpu_bytes_to_use":` + Decimal(math.Round(gib*(1<<30))) }
@@ -179,31 +179,31 @@ func joinConnectors(role string, connectors ...string) string {
 }
 
 // composeOffloadSGLang is the inverse of [translateOffloadSGLang]. Each GPU has a host memory of its own anyway.
-func composeOffloadSGLang(c *commandBuilder, gpus int) {
-	gb := math.Round(positiveOrZero(c.peek(hostSizeKey)) * (1 << 30) / 1e9 / float64(gpus))
-	hasStore := c.takeStore()
+func composeOffloadSGLang(b *commandBuilder, gpus int) {
+	gb := math.Round(positiveOrZero(b.peek(hostSizeKey)) * (1 << 30) / 1e9 / float64(gpus))
+	hasStore := b.takeStore()
 	switch {
 	case gb > 0:
-		c.take(hostSizeKey)
-		c.addFlag("enable-hierarchical-cache")
-		c.addFlag("hicache-size", Decimal(gb))
-	case positiveOrZero(c.peek(hostRatioKey)) > 0:
-		c.addFlag("enable-hierarchical-cache")
-		c.addFlag("hicache-ratio", c.take(hostRatioKey))
+		b.take(hostSizeKey)
+		b.addFlag("enable-hierarchical-cache")
+		b.addFlag("hicache-size", Decimal(gb))
+	case positiveOrZero(b.peek(hostRatioKey)) > 0:
+		b.addFlag("enable-hierarchical-cache")
+		b.addFlag("hicache-ratio", b.take(hostRatioKey))
 	case hasStore:
-		c.addNote(
+		b.addNote(
 			"SGLang reaches a store only through a CPU offload cache, so the command adds one that was not simulated.")
-		c.addFlag("enable-hierarchical-cache")
-		c.addFlag("hicache-ratio", 2)
+		b.addFlag("enable-hierarchical-cache")
+		b.addFlag("hicache-ratio", 2)
 	default:
 		return
 	}
 
-	if writesBack, _ := c.takeHostModes(); writesBack {
-		c.addFlag("hicache-write-policy", "write_back")
+	if writesBack, _ := b.takeHostModes(); writesBack {
+		b.addFlag("hicache-write-policy", "write_back")
 	}
 	if hasStore {
-		c.addNote("Name your Mooncake Store in --hicache-storage-backend-extra-config, or choose another backend.")
-		c.addFlag("hicache-storage-backend", "mooncake")
+		b.addNote("Name your Mooncake Store in --hicache-storage-backend-extra-config, or choose another backend.")
+		b.addFlag("hicache-storage-backend", "mooncake")
 	}
 }

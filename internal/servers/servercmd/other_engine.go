@@ -34,7 +34,7 @@ func (e *OtherEngineError) Message() *usererr.Error {
 
 // newOtherEngineError reads the model, the context and the KV cache's types from the command of llama.cpp or Ollama.
 func newOtherEngineError(engine string, calls []script.Call) error {
-	e := &OtherEngineError{Engine: engine}
+	engineErr := &OtherEngineError{Engine: engine}
 	const ollamaCache = "OLLAMA_KV_CACHE_TYPE"
 	var file string // a file of the repository, whose name states the quantization type
 
@@ -43,7 +43,7 @@ func newOtherEngineError(engine string, calls []script.Call) error {
 		for i, name := range []string{"LLAMA_ARG_CACHE_TYPE_K", "LLAMA_ARG_CACHE_TYPE_V"} {
 			for _, w := range slices.Concat(
 				call.Variables[name], variables[name], call.Variables[ollamaCache], variables[ollamaCache]) {
-				e.CacheTypes[i] = cmp.Or(e.CacheTypes[i], w.Text())
+				engineErr.CacheTypes[i] = cmp.Or(engineErr.CacheTypes[i], w.Text())
 			}
 		}
 
@@ -58,25 +58,25 @@ func newOtherEngineError(engine string, calls []script.Call) error {
 		for i := 1; i < len(words); i++ {
 			switch flag, value := words[i-1], words[i]; {
 			case slices.Contains([]string{"-m", "--model", "-hf", "--hf-repo"}, flag):
-				e.Model = value
+				engineErr.Model = value
 			case flag == "-hff" || flag == "--hf-file":
 				file = value
 			case flag == "-ctk" || flag == "--cache-type-k":
-				e.CacheTypes[0] = value
+				engineErr.CacheTypes[0] = value
 			case flag == "-ctv" || flag == "--cache-type-v":
-				e.CacheTypes[1] = value
+				engineErr.CacheTypes[1] = value
 			case flag == "-c" || flag == "--ctx-size":
 				tokens, _ := strconv.Atoi(value) // 0 states no context
-				e.Context = &tokens
+				engineErr.Context = &tokens
 			case engine == "ollama" && (flag == "run" || flag == "pull"):
-				e.Model = value
+				engineErr.Model = value
 				if !strings.Contains(value, ":") {
-					e.Model += ":latest"
+					engineErr.Model += ":latest"
 				}
 			}
 		}
 	}
 
-	e.Model = cmp.Or(file, e.Model)
-	return e
+	engineErr.Model = cmp.Or(file, engineErr.Model)
+	return engineErr
 }

@@ -22,15 +22,15 @@ func isFlag(w script.Word) bool { return FlagForm.MatchString(w.Text()) }
 
 // applyArgs reads the arguments of the server.
 func (c *Command) applyArgs(spellings map[string]flagSpelling, args []script.Word) error {
-	after := "the command"
+	previous := "the command"
 	for len(args) > 0 {
 		numWords := 1
 		var err error
 		if isFlag(args[0]) {
-			after, numWords, err = c.applyFlag(spellings, args, after)
+			previous, numWords, err = c.applyFlag(spellings, args, previous)
 		} else {
-			err = c.applyPositional(args[0], after)
-			after = "the model"
+			err = c.applyPositional(args[0], previous)
+			previous = "the model"
 		}
 		if err != nil {
 			return &Error{args[0], err}
@@ -41,7 +41,7 @@ func (c *Command) applyArgs(spellings map[string]flagSpelling, args []script.Wor
 }
 
 // applyPositional reads a word that belongs to no flag: the model, or a variable that may hold flags.
-func (c *Command) applyPositional(w script.Word, after string) error {
+func (c *Command) applyPositional(w script.Word, previous string) error {
 	unknown := script.IsUnknown(w.Text())
 	if !unknown {
 		c.dropGuessedModel()
@@ -54,7 +54,7 @@ func (c *Command) applyPositional(w script.Word, after string) error {
 	case unknown && !c.isPasted:
 		c.arguments = append(c.arguments, Argument{Words: []script.Word{w}})
 	default:
-		return usererr.New("a stray word after %s belongs to no flag", after).
+		return usererr.New("a stray word after %s belongs to no flag", previous).
 			Remedy(
 				"Remove it, or put quotes around a value with spaces, such as JSON. Replace a variable with its value.")
 	}
@@ -74,7 +74,7 @@ func (c *Command) dropGuessedModel() {
 
 // applyFlag reads the flag that begins args. It returns its option and the number of its words.
 func (c *Command) applyFlag(
-	spellings map[string]flagSpelling, args []script.Word, after string,
+	spellings map[string]flagSpelling, args []script.Word, previous string,
 ) (option string, numWords int, err error) {
 	first := args[0]
 	m := FlagForm.FindStringSubmatch(first.Text())
@@ -93,15 +93,15 @@ func (c *Command) applyFlag(
 
 	// The error does not quote the word, which may be a secret that begins with a dash.
 	if matches == nil && option[1] != '-' {
-		return "", 0, usererr.New("the short flag after %s is not a known flag of %s", after, c.syntax.name).
+		return "", 0, usererr.New("the short flag after %s is not a known flag of %s", previous, c.syntax.name).
 			Remedy("Write its full name with two dashes. If it is a value, write --FLAG=VALUE.")
 	}
 
-	f, err := c.chooseFlag(option, matches)
+	flag, err := c.chooseFlag(option, matches)
 	if err != nil {
 		return "", 0, err
 	}
-	if f.name() == c.syntax.modelFlag {
+	if flag.name() == c.syntax.modelFlag {
 		c.dropGuessedModel()
 	}
 
@@ -111,19 +111,19 @@ func (c *Command) applyFlag(
 		first.Slice(len(first.Text())-len(attached)+1, len(first.Text())),
 	}
 	if attached == "" {
-		values = args[1 : 1+c.arity(f.flagSpec, args[1:])]
+		values = args[1 : 1+c.arity(flag.flagSpec, args[1:])]
 		numWords += len(values)
 	}
 
 	a := Argument{
-		Name:  cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field,
+		Name:  cmp.Or(flag.name(), strings.TrimLeft(option, "-")) + field,
 		Words: args[:numWords:numWords],
 	}
 	if len(values) > 0 {
 		a.Value = values[0]
 	}
 	c.arguments = append(c.arguments, a)
-	if err := c.storeValue(f, option, field, values); err != nil {
+	if err := c.storeValue(flag, option, field, values); err != nil {
 		return "", 0, err
 	}
 	return option, numWords, nil
@@ -182,25 +182,25 @@ func isBoolText(text string) bool {
 }
 
 // storeValue checks and keeps the value of a flag, or of one of its fields. option is the flag as it was typed.
-func (c *Command) storeValue(f flagSpelling, option, field string, values []script.Word) error {
-	name := f.name()
+func (c *Command) storeValue(flag flagSpelling, option, field string, values []script.Word) error {
+	name := flag.name()
 	switch {
 	case name == "":
 		return nil
-	case f.kind == kindToggle && len(values) == 0:
+	case flag.kind == kindToggle && len(values) == 0:
 		values = []script.Word{script.Plain("true")}
-	case len(values) == 0 && f.harmless:
+	case len(values) == 0 && flag.harmless:
 		return nil
 	case len(values) == 0:
-		return usererr.New("%s has no value", option).Remedy("Follow it with %s.", validValues[f.kind])
+		return usererr.New("%s has no value", option).Remedy("Follow it with %s.", validValues[flag.kind])
 	}
 
 	value, ok := values[0].Text(), true
 	switch {
-	case f.harmless, slices.Contains(strings.Fields(f.neutralValues), value):
-	case (f.kind == kindObject || name == mediaLimitsFlag) && field != "":
+	case flag.harmless, slices.Contains(strings.Fields(flag.neutralValues), value):
+	case (flag.kind == kindObject || name == mediaLimitsFlag) && field != "":
 		name += strings.ReplaceAll(field, "-", "_")
-	case f.kind == kindObject && !script.IsUnknown(value):
+	case flag.kind == kindObject && !script.IsUnknown(value):
 		text := script.QuoteUnknown(value)
 		fields := gjson.Parse(text)
 		if !gjson.Valid(text) || !fields.IsObject() { // The text is not shown, because it may hold a secret.
@@ -212,14 +212,14 @@ func (c *Command) storeValue(f flagSpelling, option, field string, values []scri
 		return nil
 	case script.Variables(value) != nil: // see [Command.Gaps]
 	default:
-		value, ok = c.syntax.normalizeValue(f, value)
+		value, ok = c.syntax.normalizeValue(flag, value)
 	}
 
 	if !ok {
 		return invalidValue(
 			option,
 			usererr.Words("%s", quoteValue(values[0].Text())),
-			validValues[f.kind],
+			validValues[flag.kind],
 		)
 	}
 	c.flagValues[name] = value

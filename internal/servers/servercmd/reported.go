@@ -35,26 +35,26 @@ func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) 
 	values := reportedValues(s)
 
 	var words []string
-	for _, f := range c.syntax.flags {
-		names := strings.Fields(f.names + " " + reportedNames[f.name()])
+	for _, flag := range c.syntax.flags {
+		names := strings.Fields(flag.names + " " + reportedNames[flag.name()])
 		i := slices.IndexFunc(names, func(name string) bool { return values[name] != "" })
-		if i < 0 || f.harmless {
+		if i < 0 || flag.harmless {
 			continue
 		}
 
 		name := names[i] // the server's version knows this spelling
 		value := values[name]
-		if name == reportedNames[f.name()] {
-			name = f.name()
+		if name == reportedNames[flag.name()] {
+			name = flag.name()
 		}
-		if key := c.syntax.keyOf(f.name()); key != "" && f.name() != c.syntax.modelFlag {
+		if key := c.syntax.keyOf(flag.name()); key != "" && flag.name() != c.syntax.modelFlag {
 			reportedKeys = append(reportedKeys, key)
 		}
 
 		switch {
-		case f.name() == c.syntax.modelFlag && !hub.IsID(value): // a report chooses no files to read
-		case slices.Contains(strings.Fields(f.neutralValues), value) && !IsSpeculativeFlag(name):
-		case f.kind != kindToggle || !isBoolText(value):
+		case flag.name() == c.syntax.modelFlag && !hub.IsID(value): // a report chooses no files to read
+		case slices.Contains(strings.Fields(flag.neutralValues), value) && !IsSpeculativeFlag(name):
+		case flag.kind != kindToggle || !isBoolText(value):
 			words = append(words, "--"+name, value)
 		case value == "true":
 			words = append(words, "--"+name)
@@ -69,9 +69,9 @@ func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) 
 func IsSpeculativeFlag(name string) bool { return strings.HasPrefix(name, "speculative-") }
 
 // reportedValues returns the arguments of a report as they were given to the server, by names with dashes.
-func reportedValues(s *trace.Server) map[string]string {
+func reportedValues(server *trace.Server) map[string]string {
 	values := map[string]string{}
-	for name, raw := range s.Args {
+	for name, raw := range server.Args {
 		values[strings.ReplaceAll(name, "_", "-")] = gjson.Parse(dialect.Setting(name, gjson.ParseBytes(raw))).String()
 	}
 	delete(values, "dtype") // it is the checkpoint's, as PyTorch prints it
@@ -80,7 +80,7 @@ func reportedValues(s *trace.Server) map[string]string {
 	}
 
 	// The report has the TP size of one attention rank, but SGLang's --tp-size counts the GPUs of all ranks.
-	parallel := s.Parallel
+	parallel := server.Parallel
 	ranks, _ := strconv.Atoi(values["attn-dp-size"])
 	if values["enable-dp-attention"] == "true" {
 		ranks = max(ranks, parallel.Data)
@@ -103,7 +103,7 @@ func reportedValues(s *trace.Server) map[string]string {
 		"pipeline-parallel-size": parallel.Pipeline,
 		"data-parallel-size":     parallel.Data,
 		"ep-size":                parallel.Expert,
-		"block-size":             s.BlockSize,
+		"block-size":             server.BlockSize,
 	}
 	for name, n := range sizes {
 		if n > 0 && values[name] == "" {

@@ -33,9 +33,9 @@ type Variable struct {
 
 // Required lists the variables that the quoted words refer to, other than [Variables.Checkpoints].
 func (v *Variables) Required() (list []Variable) {
-	meanings := map[string]string{}
+	originByName := map[string]string{}
 	for _, secret := range slices.Backward(v.secrets) {
-		meanings[secret.Name] = secret.For
+		originByName[secret.Name] = secret.For
 	}
 
 	listed := map[string]bool{"HOME": true}
@@ -44,7 +44,7 @@ func (v *Variables) Required() (list []Variable) {
 	}
 	for _, name := range v.usedNames {
 		if !listed[name] {
-			list = append(list, Variable{Name: name, For: meanings[name]})
+			list = append(list, Variable{Name: name, For: originByName[name]})
 		}
 		listed[name] = true
 	}
@@ -75,7 +75,7 @@ func isSecret(name string) bool { return secretPart.MatchString(variableName(nam
 
 // placeholderFor returns the placeholder ([script.Unknown]) of the variable that stands for a value. Other values of
 // the same name get numbers.
-func (v *Variables) placeholderFor(name, meaning, value string) string {
+func (v *Variables) placeholderFor(name, origin, value string) string {
 	name = variableName(name)
 	if v.assignedNames == nil {
 		v.assignedNames = map[string]map[string]string{}
@@ -90,7 +90,7 @@ func (v *Variables) placeholderFor(name, meaning, value string) string {
 			name = fmt.Sprint(name, "_", len(namesakes)+1)
 		}
 		namesakes[value] = name
-		v.secrets = append(v.secrets, Variable{Name: name, For: meaning, value: value})
+		v.secrets = append(v.secrets, Variable{Name: name, For: origin, value: value})
 		v.secretReplacer = nil
 	}
 	return script.Unknown(namesakes[value]).Text()
@@ -98,24 +98,24 @@ func (v *Variables) placeholderFor(name, meaning, value string) string {
 
 // Hide returns the value of a flag or a variable with placeholders for its secrets. meaning is its
 // name as the user writes it.
-func (v *Variables) Hide(meaning, value string) string {
+func (v *Variables) Hide(origin, value string) string {
 	names := script.Variables(value)
 	switch computed := slices.ContainsFunc(names, func(name string) bool { return !shellName.MatchString(name) }); {
 	case computed: // by a command, which the script must not run
-		return v.placeholderFor(meaning, meaning, value)
+		return v.placeholderFor(origin, origin, value)
 	case value == "", script.IsUnknown(value):
 		return value
-	case isSecret(meaning), isFreeField(meaning, value):
-		return v.placeholderFor(meaning, meaning, value)
+	case isSecret(origin), isFreeField(origin, value):
+		return v.placeholderFor(origin, origin, value)
 	}
 
 	value = secretURL.ReplaceAllStringFunc(value, func(url string) string {
 		if url == value {
-			return v.placeholderFor(meaning, meaning, url)
+			return v.placeholderFor(origin, origin, url)
 		}
-		return v.placeholderFor(meaning+"_url", "a URL in "+meaning, url)
+		return v.placeholderFor(origin+"_url", "a URL in "+origin, url)
 	})
-	return v.hideTokens(meaning, v.hideFields(meaning, value))
+	return v.hideTokens(origin, v.hideFields(origin, value))
 }
 
 // secretToken matches what is a secret under any name, and captures what precedes it: a bearer token, a
@@ -124,7 +124,7 @@ var secretToken = regexp.MustCompile(`(\bBearer +)[\w.~+/=-]+|` +
 	`(^|[^\w./-])(?:hf_[A-Za-z0-9]{20,}|(?:sk-|gh[opsu]_|github_pat_|glpat-|nvapi-)[\w-]{20,}|eyJ[\w-]+\.[\w-]+\.[\w-]+)`)
 
 // hideTokens hides the secrets in a text that their form gives away.
-func (v *Variables) hideTokens(meaning, text string) string {
+func (v *Variables) hideTokens(origin, text string) string {
 	var out strings.Builder
 	last := 0
 	for _, m := range secretToken.FindAllStringSubmatchIndex(text, -1) {
@@ -133,10 +133,10 @@ func (v *Variables) hideTokens(meaning, text string) string {
 		case strings.HasPrefix(text[to:], "/"): // the owner of a model, or a folder
 			continue
 		case to-from == len(text):
-			return v.placeholderFor(meaning, meaning, text)
+			return v.placeholderFor(origin, origin, text)
 		}
 		out.WriteString(text[last:from] +
-			v.placeholderFor(meaning+"_token", "a token in "+meaning, text[from:to]))
+			v.placeholderFor(origin+"_token", "a token in "+origin, text[from:to]))
 		last = to
 	}
 	return out.String() + text[last:]
@@ -154,7 +154,7 @@ var (
 )
 
 // hideFields hides the values of the secret fields in a text, at any depth.
-func (v *Variables) hideFields(meaning, text string) string {
+func (v *Variables) hideFields(origin, text string) string {
 	var out strings.Builder
 	for {
 		m := fieldStart.FindStringSubmatchIndex(text)
@@ -166,7 +166,7 @@ func (v *Variables) hideFields(meaning, text string) string {
 		text = text[m[1]:]
 
 		// Hide a field whose name marks a secret, and also a string in a free field unless it is known to be harmless.
-		isFree := freeFields.MatchString(meaning) && (strings.HasPrefix(text, `"`) || strings.HasPrefix(text, `\"`))
+		isFree := freeFields.MatchString(origin) && (strings.HasPrefix(text, `"`) || strings.HasPrefix(text, `\"`))
 		if !isSecret(field) && !isFree {
 			continue
 		}
@@ -178,7 +178,7 @@ func (v *Variables) hideFields(meaning, text string) string {
 		}
 
 		if !noSecret.MatchString(strings.TrimSpace(value)) && !script.IsUnknown(value) {
-			value = v.placeholderFor(meaning+"_"+field, field+" in "+meaning, value)
+			value = v.placeholderFor(origin+"_"+field, field+" in "+origin, value)
 		}
 		out.WriteString(text[:from] + value)
 		text = text[to:]

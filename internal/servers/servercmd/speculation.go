@@ -15,25 +15,25 @@ import (
 var blockDrafts = map[string]float64{"dflash": 15, "dspark": 7}
 
 // enableSpeculation turns speculative decoding on.
-func (t *translator) enableSpeculation(name, method string, drafts int) {
-	t.setKey(name, "engine.speculative.method", method)
-	t.setKey(name, "engine.speculative.num_speculative_tokens", drafts)
+func (t *translator) enableSpeculation(flag, method string, drafts int) {
+	t.setKey(flag, "engine.speculative.method", method)
+	t.setKey(flag, "engine.speculative.num_speculative_tokens", drafts)
 }
 
 // setAcceptance sets the probability of each draft, given the earlier ones.
-func (t *translator) setAcceptance(name string, rates []float64) {
+func (t *translator) setAcceptance(flag string, rates []float64) {
 	text, _ := json.Marshal(rates) // they are finite
-	t.setKey(name, "engine.speculative.acceptance", string(text))
+	t.setKey(flag, "engine.speculative.acceptance", string(text))
 }
 
 // minVarianceRates returns the rates that yield a mean number of tokens from a verification with the least
 // variance, as both engines' synthetic acceptance does. It returns nil if no rates do.
-func minVarianceRates(length float64, drafts int) (rates []float64) {
-	if length < 1 || length > float64(drafts+1) || drafts > maxCount {
+func minVarianceRates(meanLength float64, drafts int) (rates []float64) {
+	if meanLength < 1 || meanLength > float64(drafts+1) || drafts > maxCount {
 		return nil
 	}
-	for i := range min(drafts, int(length)) {
-		rates = append(rates, math.Round(min(1, length-float64(i+1))*1e9)/1e9)
+	for i := range min(drafts, int(meanLength)) {
+		rates = append(rates, math.Round(min(1, meanLength-float64(i+1))*1e9)/1e9)
 	}
 	return rates
 }
@@ -148,10 +148,10 @@ func translateAcceptanceSGLang(t *translator, drafts int) {
 const draftModelPlaceholder = "DRAFT_MODEL"
 
 // takeSpeculation takes the keys of speculative decoding. model stands for the draft's checkpoint, if it has its own.
-func (c *commandBuilder) takeSpeculation() (method, model string, tokens int) {
-	tokens = c.peekCount("engine.speculative.num_speculative_tokens")
-	c.take("engine.speculative.num_speculative_tokens")
-	method = c.take("engine.speculative.method")
+func (b *commandBuilder) takeSpeculation() (method, model string, tokens int) {
+	tokens = b.peekCount("engine.speculative.num_speculative_tokens")
+	b.take("engine.speculative.num_speculative_tokens")
+	method = b.take("engine.speculative.method")
 	if method == "eagle" || method == "dflash" || method == "dspark" {
 		model = draftModelPlaceholder
 	}
@@ -159,36 +159,36 @@ func (c *commandBuilder) takeSpeculation() (method, model string, tokens int) {
 }
 
 // composeDraftsVLLM is the inverse of [translateDraftsVLLM].
-func composeDraftsVLLM(c *commandBuilder) {
-	switch method, model, tokens := c.takeSpeculation(); {
+func composeDraftsVLLM(b *commandBuilder) {
+	switch method, model, tokens := b.takeSpeculation(); {
 	case model != "":
-		c.addFlag("speculative-config", fmt.Sprintf(`{"method": %q, "model": %q, "num_speculative_tokens": %d}`,
+		b.addFlag("speculative-config", fmt.Sprintf(`{"method": %q, "model": %q, "num_speculative_tokens": %d}`,
 			method, model, tokens))
 	case method != "":
-		c.addFlag("speculative-config", fmt.Sprintf(`{"method": %q, "num_speculative_tokens": %d}`, method, tokens))
+		b.addFlag("speculative-config", fmt.Sprintf(`{"method": %q, "num_speculative_tokens": %d}`, method, tokens))
 	}
 }
 
 // composeDraftsSGLang is the inverse of [translateDraftsSGLang].
-func composeDraftsSGLang(c *commandBuilder) {
-	method, model, tokens := c.takeSpeculation()
+func composeDraftsSGLang(b *commandBuilder) {
+	method, model, tokens := b.takeSpeculation()
 	if method == "" {
 		return
 	}
 
 	// The models' hooks run before SGLang resolves the alias NEXTN, and several know only EAGLE (arg_groups/pipeline.py).
-	c.addFlag("speculative-algorithm", strings.Replace(strings.ToUpper(method), "MTP", "EAGLE", 1))
+	b.addFlag("speculative-algorithm", strings.Replace(strings.ToUpper(method), "MTP", "EAGLE", 1))
 	if model != "" {
-		c.addFlag("speculative-draft-model-path", model)
+		b.addFlag("speculative-draft-model-path", model)
 	}
 
 	switch method {
 	case "dspark": // the checkpoint's block would override a number of draft tokens
-		c.addFlag("speculative-dspark-block-size", tokens)
+		b.addFlag("speculative-dspark-block-size", tokens)
 		return
 	case "eagle", "mtp":
-		c.addFlag("speculative-num-steps", tokens)
-		c.addFlag("speculative-eagle-topk", 1)
+		b.addFlag("speculative-num-steps", tokens)
+		b.addFlag("speculative-eagle-topk", 1)
 	}
-	c.addFlag("speculative-num-draft-tokens", tokens+1)
+	b.addFlag("speculative-num-draft-tokens", tokens+1)
 }

@@ -23,29 +23,29 @@ type Stored struct {
 
 // Store returns a command without the secrets that v knows or finds in it.
 func (v *Variables) Store(c *Command) Stored {
-	s := Stored{
+	stored := Stored{
 		Program: "serve", Engine: c.Engine(), Version: c.Version, Environment: map[string]string{},
 		UnreadVariables: c.UnreadVariables, InContainer: !c.isPasted,
 	}
-	s.ModelSource = c.modelSource
+	stored.ModelSource = c.modelSource
 	if c.IsDynamo() {
-		s.Program = "dynamo." + c.Engine()
+		stored.Program = "dynamo." + c.Engine()
 	}
 
 	l := Line{variables: v}
 	for _, a := range c.arguments {
-		s.Arguments = append(s.Arguments, l.maskArgument(c, a).words...)
+		stored.Arguments = append(stored.Arguments, l.maskArgument(c, a).words...)
 	}
 	l.copyEnvironment(c)
 
 	// Write the words only now that all secrets are known, because any word may repeat one.
-	for i, word := range s.Arguments {
-		s.Arguments[i] = v.StoredWord(word)
+	for i, word := range stored.Arguments {
+		stored.Arguments[i] = v.StoredWord(word)
 	}
 	for _, e := range l.environment {
-		s.Environment[e[0]] = v.StoredWord(e[1])
+		stored.Environment[e[0]] = v.StoredWord(e[1])
 	}
-	return s
+	return stored
 }
 
 // StoredWord writes a text with placeholders as in [Stored].

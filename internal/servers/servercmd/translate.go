@@ -115,9 +115,9 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 }
 
 // setKey translates a flag to a key.
-func (t *translator) setKey(name, key string, value any) {
-	delete(t.remaining, name)
-	t.Settings = append(t.Settings, Setting{"--" + name, key, fmt.Sprint(value)})
+func (t *translator) setKey(flag, key string, value any) {
+	delete(t.remaining, flag)
+	t.Settings = append(t.Settings, Setting{"--" + flag, key, fmt.Sprint(value)})
 }
 
 // take returns the value of a flag, "" if it is not given, and counts the flag as translated.
@@ -155,9 +155,9 @@ func (t *translator) peekCounts(names ...string) (counts []int, err error) {
 }
 
 // keepDefaultAllToAll keeps the server's default all-to-all, where Reprise alone would assume DeepEP.
-func (t *translator) keepDefaultAllToAll(name string, gpus, ranks int) {
+func (t *translator) keepDefaultAllToAll(flag string, gpus, ranks int) {
 	if ranks > 1 && gpus > 8 {
-		t.setKey(name, "latency.all2all_backend", "auto")
+		t.setKey(flag, "latency.all2all_backend", "auto")
 	}
 }
 

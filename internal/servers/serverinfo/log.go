@@ -13,17 +13,17 @@ import (
 
 // OfLog returns the report that an engine's log makes.
 func OfLog(l *enginelog.Log) *Report {
-	var i Info
-	i.server.Engine = l.Engine
-	i.server.Version = l.Release()
+	var info Info
+	info.server.Engine = l.Engine
+	info.server.Version = l.Release()
 	arguments := gjson.Parse(cmp.Or(l.Arguments, l.Stated))
-	i.addArguments(arguments)
+	info.addArguments(arguments)
 
 	// SGLang derives a memory fraction of three or more decimals for one layout, and people type rounder ones.
 	if steps := float64(200 * arguments.Get("mem_fraction_static").Num); math.Abs(steps-math.Round(steps)) > 1e-9 {
-		delete(i.server.Args, "mem_fraction_static")
+		delete(info.server.Args, "mem_fraction_static")
 	}
-	return &Report{Name: l.Name, Server: *i.Server(), Log: l}
+	return &Report{Name: l.Name, Server: *info.Server(), Log: l}
 }
 
 // HasCommand reports whether it is a log with the arguments of its server.

@@ -25,10 +25,10 @@ func (r *Report) IsEmpty() bool { return r.Engine == "" && r.Args == nil }
 // of them. model is the one that the client asked for. Either may be missing.
 func ReadReport(page, model gjson.Result) Report {
 	read := func(page gjson.Result) *trace.Server {
-		var i Info
-		i.addArgument("model", model)
-		i.Read("/server_info", []byte(page.Raw))
-		return i.Server()
+		var info Info
+		info.addArgument("model", model)
+		info.Read("/server_info", []byte(page.Raw))
+		return info.Server()
 	}
 	prefill := page.Get("prefill").Array()
 	decode := page.Get("decode").Array()

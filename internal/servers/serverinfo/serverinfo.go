@@ -34,20 +34,20 @@ func (i *Info) Read(page string, text []byte) {
 		return
 	}
 
-	s, doc := &i.server, gjson.ParseBytes(text)
-	s.Version = cmp.Or(doc.Get("version").Str, s.Version)
+	server, doc := &i.server, gjson.ParseBytes(text)
+	server.Version = cmp.Or(doc.Get("version").Str, server.Version)
 	i.isSimulated = i.isSimulated || doc.Get("simulated_by").Exists()
 
 	switch config := doc.Get("vllm_config"); {
 	case page == "/v1/models":
 		served := doc.Get("data.0")
 		if owner := served.Get("owned_by").Str; owner == "vllm" || owner == "sglang" {
-			s.Engine = owner
+			server.Engine = owner
 		}
 		i.addArgument("model", served.Get("root"))
 		i.addArgument("max_model_len", served.Get("max_model_len"))
 	case config.Exists():
-		s.Engine = "vllm"
+		server.Engine = "vllm"
 		for _, section := range []string{
 			"model_config", "model_config.multimodal_config", "cache_config", "scheduler_config",
 			"parallel_config", "kernel_config", "compilation_config",
@@ -57,9 +57,9 @@ func (i *Info) Read(page string, text []byte) {
 		i.addArguments(config)
 		i.addArgument("num_speculative_tokens", config.Get("speculative_config.num_speculative_tokens"))
 		firstGPU, _, _ := strings.Cut(strings.TrimSpace(doc.Get("system_env.nvidia_gpu_models").Str), "\n")
-		s.GPU = strings.TrimPrefix(firstGPU, "GPU 0: ")
+		server.GPU = strings.TrimPrefix(firstGPU, "GPU 0: ")
 	case doc.Get("tp_size").Exists():
-		s.Engine = "sglang"
+		server.Engine = "sglang"
 		i.addArguments(doc)
 	}
 }
@@ -113,16 +113,16 @@ func (i *Info) intArgument(names ...string) int {
 
 // Server returns the description so far, including a list of the missing fields.
 func (i *Info) Server() *trace.Server {
-	s := i.server
-	s.BlockSize, s.NumBlocks = i.intArgument("block_size", "page_size"), i.intArgument("num_gpu_blocks")
-	if s.BlockSize > 0 && s.NumBlocks == 0 {
-		s.NumBlocks = i.intArgument("max_total_num_tokens") / s.BlockSize
+	server := i.server
+	server.BlockSize, server.NumBlocks = i.intArgument("block_size", "page_size"), i.intArgument("num_gpu_blocks")
+	if server.BlockSize > 0 && server.NumBlocks == 0 {
+		server.NumBlocks = i.intArgument("max_total_num_tokens") / server.BlockSize
 	}
 
 	parallel := trace.Parallel{
 		Tensor:   i.intArgument("tensor_parallel_size", "tp_size"),
 		Pipeline: i.intArgument("pipeline_parallel_size", "pp_size"),
-		Data:     cmp.Or(i.intArgument("data_parallel_size", "dp_size"), s.Parallel.Data),
+		Data:     cmp.Or(i.intArgument("data_parallel_size", "dp_size"), server.Parallel.Data),
 		Expert:   i.intArgument("ep_size"),
 	}
 	// With DP attention, SGLang's tp_size covers all ranks.
@@ -135,28 +135,28 @@ func (i *Info) Server() *trace.Server {
 	}
 
 	// vLLM 0.32 adds up the blocks of its engines (v1/engine/core_client.py).
-	if s.Engine == "vllm" && !i.isSimulated {
-		s.NumBlocks /= max(1, parallel.Data)
+	if server.Engine == "vllm" && !i.isSimulated {
+		server.NumBlocks /= max(1, parallel.Data)
 	}
-	s.Parallel, s.GPUs = parallel,
+	server.Parallel, server.GPUs = parallel,
 		parallel.Tensor*max(1, parallel.Pipeline)*max(1, parallel.Data)
 
 	for name, known := range map[string]bool{
-		"engine":     s.Engine != "",
-		"version":    s.Version != "",
+		"engine":     server.Engine != "",
+		"version":    server.Version != "",
 		"args":       parallel.Tensor > 0,
-		"block_size": s.BlockSize > 0,
-		"num_blocks": s.NumBlocks > 0,
-		"gpu":        s.GPU != "",
-		"gpus":       s.GPUs > 0,
+		"block_size": server.BlockSize > 0,
+		"num_blocks": server.NumBlocks > 0,
+		"gpu":        server.GPU != "",
+		"gpus":       server.GPUs > 0,
 		"parallel":   parallel.Tensor > 0,
 	} {
 		if !known {
-			s.Missing = append(s.Missing, name)
+			server.Missing = append(server.Missing, name)
 		}
 	}
-	slices.Sort(s.Missing)
-	return &s
+	slices.Sort(server.Missing)
+	return &server
 }
 
 // Simulated reports whether the server is reprise serve.

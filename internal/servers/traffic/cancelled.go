@@ -17,17 +17,17 @@ type cancelTracker struct {
 
 // addTo adds the newly cancelled requests to a step, at whose end the counters are at now. They share the tokens of all
 // unfinished requests equally with the open ones.
-func (c *cancelTracker) addTo(step *frommetrics.Step, now roleCounts) {
-	increase := func(r metricRole) int { return int(now[r] - c.lastCounts[r]) }
+func (c *cancelTracker) addTo(step *frommetrics.Step, counts roleCounts) {
+	increase := func(r metricRole) int { return int(counts[r] - c.lastCounts[r]) }
 	numOpen := step.Running + min(step.Waiting, increase(rolePreempted)) // a preempted request waits after its first token
 	numCancelled := c.counter.Add(increase(roleBegun), increase(roleFinished), numOpen)
-	c.lastCounts = now
+	c.lastCounts = counts
 
 	// Without a counter of all tokens, a cancelled request gets the mean length of the finished ones.
 	claimTokens := func(ofAll, ofFinished metricRole, claimed *float64) float64 {
-		estimate := float64(numCancelled) * now[ofFinished] / max(1, now[roleFinished])
-		if now[ofAll] > 0 {
-			estimate = float64(numCancelled) * max(0, now[ofAll]-now[ofFinished]-*claimed) /
+		estimate := float64(numCancelled) * counts[ofFinished] / max(1, counts[roleFinished])
+		if counts[ofAll] > 0 {
+			estimate = float64(numCancelled) * max(0, counts[ofAll]-counts[ofFinished]-*claimed) /
 				float64(max(1, numCancelled+numOpen))
 		}
 		*claimed += math.Round(estimate)

@@ -164,11 +164,11 @@ func (o *observation) addLogNotes(log *enginelog.Log) {
 }
 
 // add puts the lines that a server's engines log together into one step.
-func (l *serverLog) add(s enginelog.Sample) {
-	atMs := int64(1000 * s.At)
-	span := frommetrics.Span{FromMs: atMs - int64(1000*s.Seconds), ToMs: atMs}
+func (l *serverLog) add(sample enginelog.Sample) {
+	atMs := int64(1000 * sample.At)
+	span := frommetrics.Span{FromMs: atMs - int64(1000*sample.Seconds), ToMs: atMs}
 	maxLagMs := span.Ms() / 2
-	if s.Server.Mixed { // its servers log in turns, up to the rounding of two times
+	if sample.Server.Mixed { // its servers log in turns, up to the rounding of two times
 		maxLagMs = span.Ms() - 2000
 	}
 	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > maxLagMs {
@@ -176,24 +176,24 @@ func (l *serverLog) add(s enginelog.Sample) {
 	}
 
 	step := &l.steps[len(l.steps)-1]
-	l.handedOver = l.handedOver || s.HandedOver
-	if unserved := requestCount(s.Unserved); unserved > 0 {
+	l.handedOver = l.handedOver || sample.HandedOver
+	if unserved := requestCount(sample.Unserved); unserved > 0 {
 		l.unservedByStep[len(l.steps)-1] += unserved
 	}
 
-	step.Finished += requestCount(s.Requests)
-	step.Prompts.Sum += float64(s.Prompt * s.Seconds)
-	step.Outputs.Sum += float64(s.Output * s.Seconds)
-	step.Hits += float64(s.Cached * s.Seconds)
+	step.Finished += requestCount(sample.Requests)
+	step.Prompts.Sum += float64(sample.Prompt * sample.Seconds)
+	step.Outputs.Sum += float64(sample.Output * sample.Seconds)
+	step.Hits += float64(sample.Cached * sample.Seconds)
 	step.Queried = step.Prompts.Sum
-	step.Running += requestCount(s.Running)
-	step.Waiting += requestCount(s.Waiting)
+	step.Running += requestCount(sample.Running)
+	step.Waiting += requestCount(sample.Waiting)
 
 	// The growth at an engine's first line is known only if the log covers the server's start.
-	if before, known := l.lastSampleByRank[s.Rank]; known || l.fromStart {
-		step.Growth += requestCount(s.Running+s.Waiting) - requestCount(before.Running+before.Waiting)
+	if before, known := l.lastSampleByRank[sample.Rank]; known || l.fromStart {
+		step.Growth += requestCount(sample.Running+sample.Waiting) - requestCount(before.Running+before.Waiting)
 	}
-	l.lastSampleByRank[s.Rank] = s
+	l.lastSampleByRank[sample.Rank] = sample
 }
 
 func (l *serverLog) buildServer() frommetrics.Server {

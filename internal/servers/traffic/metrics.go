@@ -65,7 +65,7 @@ type fleetCollector struct {
 	namePrefixes                   map[string]bool // see [splitName]
 }
 
-func newFleet(selection Selection, period frommetrics.Span) *fleetCollector {
+func newFleetCollector(selection Selection, period frommetrics.Span) *fleetCollector {
 	return &fleetCollector{
 		selection:       selection,
 		period:          period,
@@ -254,7 +254,7 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 		return nil, f.noSeriesError()
 	}
 
-	o := &observation{source: "metrics"}
+	observed := &observation{source: "metrics"}
 	servers := f.sortedServers()
 	lacksGauges := false
 	for _, s := range servers {
@@ -262,10 +262,10 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 			return nil, err
 		}
 		lacksGauges = lacksGauges || (len(s.Steps) > 0 && !s.hasRole[roleRunning])
-		o.servers = append(o.servers, s.Server)
+		observed.servers = append(observed.servers, s.Server)
 	}
 
-	stepMs := frommetrics.UsualStepMs(o.servers)
+	stepMs := frommetrics.UsualStepMs(observed.servers)
 	countNewServers(servers, f.period, stepMs)
 	copyLabels, err := dropCopies(servers)
 	if err != nil {
@@ -274,35 +274,35 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 
 	// Copy the servers again, since their steps may just have changed.
 	for i, s := range servers {
-		o.servers[i] = s.Server
+		observed.servers[i] = s.Server
 	}
 
-	o.gatewaySteps, err = f.gatewaySteps(stepMs)
+	observed.gatewaySteps, err = f.gatewaySteps(stepMs)
 	if err != nil {
 		return nil, err
 	}
 
 	if copyLabels != "" {
-		o.notes = append(o.notes, "series with the same counts are read as one server, such as those with "+copyLabels)
+		observed.notes = append(observed.notes, "series with the same counts are read as one server, such as those with "+copyLabels)
 	}
-	if o.gatewaySteps != nil {
-		o.notes = append(o.notes,
+	if observed.gatewaySteps != nil {
+		observed.notes = append(observed.notes,
 			"requests arrive when they enter the gateway's queue, all of which is taken to wait for these servers")
 	}
 	if lacksGauges {
-		o.notes = append(o.notes,
+		observed.notes = append(observed.notes,
 			"the metrics lack the running requests, so each request's end is used as its arrival time")
 	}
-	if seenMs := coveredMs(o.servers); f.period.Ms()-seenMs > 3*stepMs {
-		o.notes = append(o.notes,
+	if seenMs := coveredMs(observed.servers); f.period.Ms()-seenMs > 3*stepMs {
+		observed.notes = append(observed.notes,
 			fmt.Sprintf("the samples cover only %s of the %s up to %s, so peaks in the rest are missing",
 				human.Duration(float64(seenMs)),
 				human.Duration(float64(f.period.Ms())),
 				formatTime(f.period.ToMs)))
-	} else if n := requestsInGaps(o.servers); n > 0 {
-		o.notes = append(o.notes, "gaps between a server's samples hide the peaks of "+human.Plural(n, "request"))
+	} else if n := requestsInGaps(observed.servers); n > 0 {
+		observed.notes = append(observed.notes, "gaps between a server's samples hide the peaks of "+human.Plural(n, "request"))
 	}
-	return o, nil
+	return observed, nil
 }
 
 // validate rejects a server whose samples give no requests, or those of several servers.

@@ -143,46 +143,46 @@ type prometheusClient struct {
 
 // fetch reads the counts of requests first. They are a small part of the samples, and reveal most errors.
 func fetch(address string, selection Selection, timeout time.Duration) (*observation, error) {
-	u, err := parseURL(address)
+	parsedURL, err := parseURL(address)
 	if err != nil {
 		return nil, err
 	}
 
 	token := strings.TrimSpace(os.Getenv(tokenVariable))
 	nowMs := time.Now().UnixMilli()
-	password, _ := u.User.Password()
-	p := prometheusClient{
+	password, _ := parsedURL.User.Password()
+	prometheus := prometheusClient{
 		period: selection.span(frommetrics.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}),
-		token:  token, secrets: []string{token, password, u.RawQuery},
+		token:  token, secrets: []string{token, password, parsedURL.RawQuery},
 	}
-	p.privateValues = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...),
-		u.User.Username())
-	httpClient := &http.Client{Transport: &p, Timeout: timeout}
+	prometheus.privateValues = append(slices.Concat(slices.Collect(maps.Values(parsedURL.Query()))...),
+		parsedURL.User.Username())
+	httpClient := &http.Client{Transport: &prometheus, Timeout: timeout}
 
 	// A server's own page gives no traffic. It is read only for the means that the error suggests.
-	if strings.HasSuffix(u.Path, "/metrics") {
+	if strings.HasSuffix(parsedURL.Path, "/metrics") {
 		response, err := httpClient.Get(address)
 		if err != nil {
-			return nil, p.withoutSecrets(err)
+			return nil, prometheus.withoutSecrets(err)
 		}
 		defer response.Body.Close()
 		return nil, singlePageError(response.Body, selection)
 	}
 
 	client, _ := api.NewClient(api.Config{Address: address, Client: httpClient}) // the address is valid
-	p.api = v1.NewAPI(client)
+	prometheus.api = v1.NewAPI(client)
 
-	names := p.metricNames()
+	names := prometheus.metricNames()
 	counters := lists.Filter(names, func(name string) bool {
 		key, _ := splitName(name)
 		return roleByName[key] == roleFinished
 	})
-	firstPass := newFleet(selection, p.period)
-	if err := p.read(selection, counters, firstPass, false); err != nil {
+	firstPass := newFleetCollector(selection, prometheus.period)
+	if err := prometheus.read(selection, counters, firstPass, false); err != nil {
 		return nil, err
 	}
 	if len(firstPass.servers) == 0 {
-		_ = p.read(Selection{}, counters, firstPass, false) // only for the message
+		_ = prometheus.read(Selection{}, counters, firstPass, false) // only for the message
 		return nil, firstPass.noSeriesError()
 	}
 
@@ -191,8 +191,8 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 		key, prefix := splitName(name)
 		return roleByName[key] == roleGatewayQueue || firstPass.namePrefixes[prefix]
 	})
-	secondPass := newFleet(selection, p.period)
-	if err := p.read(selection, names, secondPass, true); err != nil {
+	secondPass := newFleetCollector(selection, prometheus.period)
+	if err := prometheus.read(selection, names, secondPass, true); err != nil {
 		return nil, err
 	}
 	return secondPass.buildObservation()

@@ -162,7 +162,7 @@ func observationOfAnswers(matrix model.Matrix, selection Selection) (*observatio
 		}
 	}
 
-	f := newFleet(selection, selection.span(fullSpan))
+	f := newFleetCollector(selection, selection.span(fullSpan))
 	if err := f.add(matrix); err != nil {
 		return nil, err
 	}
@@ -187,12 +187,12 @@ func singlePageError(r io.Reader, selection Selection) error {
 		Dec:  expfmt.NewDecoder(bytes.NewReader(lines), expfmt.NewFormat(expfmt.TypeTextPlain)),
 		Opts: &expfmt.DecodeOptions{},
 	}
-	f := newFleet(selection, frommetrics.Span{})
+	fleet := newFleetCollector(selection, frommetrics.Span{})
 	var sums roleCounts
 	for samples := (model.Vector{}); d.Decode(&samples) == nil; {
 		for _, sample := range samples {
 			r := roleOf(sample.Metric)
-			if r.isGauge() || !f.acceptSeries(sample.Metric) {
+			if r.isGauge() || !fleet.acceptSeries(sample.Metric) {
 				continue
 			}
 			sums[r] += float64(sample.Value)
@@ -203,7 +203,7 @@ func singlePageError(r io.Reader, selection Selection) error {
 		}
 	}
 
-	if err := f.checkOneService(); err != nil || min(sums[roleFinished], sums[rolePromptSum], sums[roleOutputSum]) < 1 {
+	if err := fleet.checkOneService(); err != nil || min(sums[roleFinished], sums[rolePromptSum], sums[roleOutputSum]) < 1 {
 		return errors.Join(pageErr.Advise("trace.input", "%s.", givePrometheus), err)
 	}
 

@@ -56,25 +56,25 @@ func (s *Selection) parseMatch(text string) bool {
 		}
 		rest = rest[len(parts[0]):]
 
-		m := labelMatcher{
+		matcher := labelMatcher{
 			label:    parts[1],
 			operator: parts[2],
 			value:    strings.Trim(parts[3], "'"),
 		}
 		var quoteErr, patternErr error
 		if parts[3][0] == '"' {
-			m.value, quoteErr = strconv.Unquote(parts[3])
+			matcher.value, quoteErr = strconv.Unquote(parts[3])
 		}
 
-		pattern := m.value
-		if !strings.HasSuffix(m.operator, "~") {
+		pattern := matcher.value
+		if !strings.HasSuffix(matcher.operator, "~") {
 			pattern = regexp.QuoteMeta(pattern)
 		}
-		m.pattern, patternErr = regexp.Compile("^(?s:" + pattern + ")$")
+		matcher.pattern, patternErr = regexp.Compile("^(?s:" + pattern + ")$")
 		if cmp.Or(quoteErr, patternErr) != nil {
 			return false
 		}
-		s.matchers = append(s.matchers, m)
+		s.matchers = append(s.matchers, matcher)
 	}
 	return true
 }

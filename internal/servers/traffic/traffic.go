@@ -64,7 +64,7 @@ func kindOf(in *trace.Input) fileKind {
 func CanRead(in *trace.Input) bool { return kindOf(in) != otherFile }
 
 // Read is [Fetch] for saved answers, for logs, or for the file in which a run has kept its traffic.
-func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetrics.Traffic, err error) {
+func Read(inputs []*trace.Input, selection Selection, context int) (rebuilt *frommetrics.Traffic, err error) {
 	kind := kindOf(inputs[0])
 	for _, in := range inputs[1:] {
 		if kindOf(in) != kind || kind == rebuiltFile {
@@ -79,19 +79,19 @@ func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetri
 		}
 	}
 
-	o := &observation{source: "log"}
+	observed := &observation{source: "log"}
 	var samples model.Matrix
 	err = eachText(inputs, func(in *trace.Input, text io.Reader) (err error) {
 		switch kind {
 		case rebuiltFile:
-			t, err = frommetrics.Read(text)
+			rebuilt, err = frommetrics.Read(text)
 			return err
 		case answerFile:
 			more, err := readSaved(in, text)
 			samples = append(samples, more...)
 			return err
 		case logFile:
-			return o.readLog(in.Name(), text)
+			return observed.readLog(in.Name(), text)
 		}
 		return singlePageError(text, selection)
 	})
@@ -100,18 +100,18 @@ func Read(inputs []*trace.Input, selection Selection, context int) (t *frommetri
 	case err != nil:
 		return nil, err
 	case kind == answerFile:
-		o, err = observationOfAnswers(samples, selection)
+		observed, err = observationOfAnswers(samples, selection)
 	case kind == logFile:
-		err = cmp.Or(o.selectLogPeriod(selection), o.checkDistinct())
+		err = cmp.Or(observed.selectLogPeriod(selection), observed.checkDistinct())
 	case selection.matchers != nil || selection.length > 0:
 		err = selection.alreadyRebuiltError()
 	}
 
-	// Only a file of rebuilt traffic has set t by now.
-	if err == nil && t == nil {
-		t, err = o.rebuild(context)
+	// Only a file of rebuilt traffic has set rebuilt by now.
+	if err == nil && rebuilt == nil {
+		rebuilt, err = observed.rebuild(context)
 	}
-	return t, withInputName(inputs[0].Name(), err)
+	return rebuilt, withInputName(inputs[0].Name(), err)
 }
 
 func eachText(inputs []*trace.Input, read func(*trace.Input, io.Reader) error) error {

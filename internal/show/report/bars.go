@@ -45,7 +45,7 @@ func (rep *Report) partBars() partBars {
 		rowsByRunAndGroup = append(rowsByRunAndGroup, compare.Slowest(r.Run, 1, 0.1, 0.01))
 	}
 
-	bars, used := partBars{
+	bars, usedParts := partBars{
 		Note:  detail.Note(),
 		Empty: rep.runs[0].whyEmpty(),
 	}, map[string]bool{}
@@ -66,10 +66,10 @@ func (rep *Report) partBars() partBars {
 	}
 
 	for _, g := range bars.Groups {
-		g.layOut(bars.longestMs(), names[:], used)
+		g.layOut(bars.longestMs(), names[:], usedParts)
 	}
 	bars.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool {
-		return !used[p.Key]
+		return !usedParts[p.Key]
 	})
 	return bars
 }
@@ -85,13 +85,13 @@ func (p *partBars) longestMs() (ms float64) {
 }
 
 // layOut builds the bar segments and records in used which parts occur.
-func (g *barGroup) layOut(longestMs float64, names []compare.PartName, used map[string]bool) {
+func (g *barGroup) layOut(longestMs float64, names []compare.PartName, usedParts map[string]bool) {
 	for i := range g.Bars {
 		b := &g.Bars[i]
 		b.Total = human.Duration(b.means.Total())
 		for k, ms := range b.means {
 			if name := names[k]; ms >= 0.001 {
-				used[name.Key] = true
+				usedParts[name.Key] = true
 				b.Segments = append(b.Segments, barSegment{
 					name.Key,
 					name.Label + ": " + human.Duration(ms),

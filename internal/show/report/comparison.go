@@ -73,57 +73,57 @@ func FormatDifferences(list ...compare.Difference) string {
 }
 
 // headingTable says what was compared, and how. inFull adds the details for which a screen has no room.
-func headingTable(r *compare.Result, inFull bool) (t page.Table) {
+func headingTable(result *compare.Result, inFull bool) (t page.Table) {
 	maxChanges := 4
 	if inFull {
 		maxChanges = math.MaxInt
 	}
 
 	label := "changed"
-	for _, d := range r.Changed[:min(len(r.Changed), maxChanges)] {
+	for _, d := range result.Changed[:min(len(result.Changed), maxChanges)] {
 		t.AddText(label, FormatDifferences(d))
 		label = ""
 	}
-	if more := len(r.Changed) - maxChanges; more > 0 {
+	if more := len(result.Changed) - maxChanges; more > 0 {
 		t.AddText(label, human.Plural(more, "more key"))
 	}
 
-	switch hasLog := r.Base.Log || r.New.Log; {
-	case hasLog && len(r.Changed) == 0:
+	switch hasLog := result.Base.Log || result.New.Log; {
+	case hasLog && len(result.Changed) == 0:
 		t.AddText(label, "not known: a log does not record its settings")
 	case hasLog:
 		t.AddText("settings", "not known: a log does not record them")
-	case r.Method == compare.Crossed:
+	case result.Method == compare.Crossed:
 		t.AddText(label, "perhaps the fleet: a replay does not record its GPUs or their layout")
-	case len(r.Changed) == 0:
+	case len(result.Changed) == 0:
 		t.AddText(label, "no setting")
 	}
 
-	t.AddText(workRow(r, inFull))
-	assumption := cmp.Or(r.MainAssumption, r.Assumption)
+	t.AddText(workRow(result, inFull))
+	assumption := cmp.Or(result.MainAssumption, result.Assumption)
 	if inFull {
-		t.AddText("measured", describeWindows(r))
-		assumption = r.Assumption
+		t.AddText("measured", describeWindows(result))
+		assumption = result.Assumption
 	}
-	t.AddText("drafts", describeDrafts(r))
-	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
+	t.AddText("drafts", describeDrafts(result))
+	if slices.ContainsFunc(result.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
 		t.AddText("lost requests", "count as infinitely slow in percentiles")
 	}
 
-	t.AddText("compared", describeMethod(r))
-	if hasRepetitions(r) {
+	t.AddText("compared", describeMethod(result))
+	if hasRepetitions(result) {
 		t.AddText("averaged", "each side's runs; times by their geometric mean")
 	}
-	if r.NoVerdict == "" {
+	if result.NoVerdict == "" {
 		t.AddText("assumes", assumption)
 	}
 
-	reason := r.NoVerdict
-	if isExact(r) {
+	reason := result.NoVerdict
+	if isExact(result) {
 		reason = "on other traffic: " + reason
 	}
 	t.AddText("no verdict", reason)
-	for _, regression := range r.Regressions {
+	for _, regression := range result.Regressions {
 		t.AddText("regression", regression)
 	}
 	return t

@@ -37,16 +37,16 @@ func (rep *Report) Missed() *runs.Run {
 }
 
 // Explain puts a diagnosis of [Report.Missed] on the first screen.
-func (rep *Report) Explain(w *Diagnosis) { rep.diagnosis = w }
+func (rep *Report) Explain(diagnosis *Diagnosis) { rep.diagnosis = diagnosis }
 
 // addDiagnosis adds a diagnosis, which may be nil, to the opening.
-func addDiagnosis(o *page.Opening, w *Diagnosis) {
-	if w == nil {
+func addDiagnosis(o *page.Opening, diagnosis *Diagnosis) {
+	if diagnosis == nil {
 		return
 	}
-	o.Answer.Reasons = append([]string{w.Cause}, o.Answer.Reasons...)
-	o.Changes = h.Div(h.ID("changes"), g.Map(w.Changes, ChangeTable.render),
-		g.Map(w.Notes, func(text string) g.Node { return page.Paragraph("note", text) }))
+	o.Answer.Reasons = append([]string{diagnosis.Cause}, o.Answer.Reasons...)
+	o.Changes = h.Div(h.ID("changes"), g.Map(diagnosis.Changes, ChangeTable.render),
+		g.Map(diagnosis.Notes, func(text string) g.Node { return page.Paragraph("note", text) }))
 }
 
 func (t ChangeTable) render() g.Node {

@@ -94,7 +94,7 @@ func (rep *Report) frontierPlots() []page.Plot {
 
 // frontierSeries returns one series per system. better is 1 if a larger y is better, else −1.
 func (rep *Report) frontierSeries(
-	systems []string, point func(*run) [2]float64, better float64,
+	systems []string, point func(*run) [2]float64, ySign float64,
 ) (series []page.Series) {
 	// Runs without a label are listed by name if some other run has a label.
 	unnamed := "all runs"
@@ -125,20 +125,20 @@ func (rep *Report) frontierSeries(
 	}
 
 	for k := range series {
-		series[k].Line = paretoSteps(series[k].Marks, better)
+		series[k].Line = paretoSteps(series[k].Marks, ySign)
 	}
 	return series
 }
 
 // paretoSteps returns the Pareto frontier as a step line. Between two points it keeps the worse y, because
 // nothing better was measured there.
-func paretoSteps(marks []page.Mark, better float64) (line [][2]float64) {
+func paretoSteps(marks []page.Mark, ySign float64) (line [][2]float64) {
 	for _, m := range slices.SortedFunc(slices.Values(marks), func(a, b page.Mark) int {
-		return cmp.Or(cmp.Compare(b.At[0], a.At[0]), cmp.Compare(better*b.At[1], better*a.At[1]))
+		return cmp.Or(cmp.Compare(b.At[0], a.At[0]), cmp.Compare(ySign*b.At[1], ySign*a.At[1]))
 	}) {
 		if line == nil {
 			line = append(line, m.At)
-		} else if y := line[len(line)-1][1]; better*m.At[1] > better*y {
+		} else if y := line[len(line)-1][1]; ySign*m.At[1] > ySign*y {
 			line = append(line, [2]float64{m.At[0], y}, m.At)
 		}
 	}

@@ -85,7 +85,7 @@ func (l settingsLabel) parts() []string {
 
 // settingLabels describes, for each run, the settings that its user chose and that vary between the runs. It
 // considers the keys that keep accepts. Details appear only where they alone tell two runs apart.
-func (rep *Report) settingLabels(keep func(key string) bool) []settingsLabel {
+func (rep *Report) settingLabels(includeKey func(key string) bool) []settingsLabel {
 	labels := make([]settingsLabel, len(rep.runs))
 	details := make([][]string, len(rep.runs))
 	for i, choices := range compare.VaryingUserSettings(plainRuns(rep.runs)) {
@@ -98,7 +98,7 @@ func (rep *Report) settingLabels(keep func(key string) bool) []settingsLabel {
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
 			text, isDetail := r.describeSetting(key, choices[key])
 			switch {
-			case key == "seed" || !keep(key) || text == "":
+			case key == "seed" || !includeKey(key) || text == "":
 			case isDetail:
 				details[i] = append(details[i], text)
 			case strings.Contains(key, ".faults."):

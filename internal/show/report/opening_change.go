@@ -155,9 +155,9 @@ func hasMoved(c *compare.Result, f *compare.Figure) bool {
 // largestEffect returns the primary figure with the largest change that is not noise, or nil.
 func largestEffect(c *compare.Result) *compare.Figure {
 	simulated := !c.Base.Live && !c.New.Live
-	happened := isExact(c) || (simulated && changesLoad(c))
+	needsNoVerdict := isExact(c) || (simulated && changesLoad(c))
 	for _, f := range sortedByChange(c) {
-		shown := happened || f.Verdict.Better() || f.Verdict.Worse()
+		shown := needsNoVerdict || f.Verdict.Better() || f.Verdict.Worse()
 		if f.Primary && shown && !c.WithinModelError(&f) && hasMoved(c, &f) {
 			return &f
 		}

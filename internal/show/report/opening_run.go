@@ -236,7 +236,7 @@ func (r *run) headline() string {
 
 // answer opens with the run's first line, and adds what that leaves out.
 func (r *run) answer() page.Answer {
-	a := page.Answer{
+	answer := page.Answer{
 		Headline: cmp.Or(r.headline(), page.Requests(r.Figure(summarykey.AccountingCompleted))+" completed."),
 	}
 	verdict, hasSLO := r.verdict(), r.Targets().String() != ""
@@ -245,9 +245,9 @@ func (r *run) answer() page.Answer {
 	logMisses := slo.Facts{Lowest: logged}.Judge(r.target.Attain).Misses()
 	switch {
 	case verdict == slo.Met && !logMisses:
-		a.Style = page.Good
+		answer.Style = page.Good
 	case verdict.Misses(), verdict == slo.Unreached, lost > 0 && !hasSLO:
-		a.Style = page.Bad
+		answer.Style = page.Bad
 	}
 
 	var sentences []string
@@ -271,8 +271,8 @@ func (r *run) answer() page.Answer {
 		sentences = append(sentences, fmt.Sprintf("%s of %s could not be served.",
 			human.Count(lost), page.Requests(float64(r.Measured().Calls))))
 	}
-	a.Reasons = []string{strings.Join(sentences, " ")}
-	return a
+	answer.Reasons = []string{strings.Join(sentences, " ")}
+	return answer
 }
 
 // tiles shows the attainment, the cost, the tail latencies and the task time of a run, or their means over repetitions.

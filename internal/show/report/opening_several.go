@@ -61,7 +61,7 @@ func (rep *Report) groupBySystem() (systems []system) {
 }
 
 func (rep *Report) openingOfSeveral() *page.Opening {
-	o := &page.Opening{Findings: rep.findings()}
+	opening := &page.Opening{Findings: rep.findings()}
 	first := rep.runs[0]
 	systems := rep.systems
 
@@ -73,27 +73,27 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 		hardware.GPUs = page.AppendNew(hardware.GPUs, runHardware.GPUs...)
 		origins = page.AppendNew(origins, r.origin())
 	}
-	o.Origin = strings.Join(origins, " · ")
+	opening.Origin = strings.Join(origins, " · ")
 
-	o.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet")
+	opening.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet")
 	if page.All(rep.runs, func(r *run) bool { return r.describeTraffic() == first.describeTraffic() }) {
-		o.Lead = "Each run was offered " + first.describeTraffic() + ". "
+		opening.Lead = "Each run was offered " + first.describeTraffic() + ". "
 	}
 
-	// The title names the load as precisely as all runs agree on it. So far, o.Lead is empty unless their traffic is
+	// The title names the load as precisely as all runs agree on it. So far, opening.Lead is empty unless their traffic is
 	// the same.
 	if page.All(rep.runs, func(r *run) bool { return r.describeLoad() == first.describeLoad() }) ||
-		(o.Lead != "" && len(systems) == 1) {
-		o.Title += " " + first.describeLoad()
-	} else if o.Lead != "" {
-		o.Title += " with " + page.Requests(first.Figure(summarykey.AccountingOffered))
+		(opening.Lead != "" && len(systems) == 1) {
+		opening.Title += " " + first.describeLoad()
+	} else if opening.Lead != "" {
+		opening.Title += " with " + page.Requests(first.Figure(summarykey.AccountingOffered))
 	} else {
-		o.Title += " under several loads"
+		opening.Title += " under several loads"
 	}
-	o.Lead += rep.describeDifferences()
+	opening.Lead += rep.describeDifferences()
 
 	if len(systems) > maxCards {
-		o.Table = new(rep.overviewTable())
+		opening.Table = new(rep.overviewTable())
 	} else {
 		for _, s := range systems {
 			card := page.Card{
@@ -105,24 +105,24 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 			if len(s.runs) == 1 { // the range of one run is not that of a mean over several
 				card.Range = s.runs[0].errorRange()
 			}
-			o.Cards = append(o.Cards, card)
+			opening.Cards = append(opening.Cards, card)
 		}
 	}
 
 	if len(systems) == 2 {
-		o.Title += ": " + systems[1].name + " against " + systems[0].name
+		opening.Title += ": " + systems[1].name + " against " + systems[0].name
 	}
-	o.Answer = rep.answerOfSeveral(systems)
-	o.Answer.Price = rep.describePrices()
+	opening.Answer = rep.answerOfSeveral(systems)
+	opening.Answer.Price = rep.describePrices()
 	if rep.showsChanges() {
-		o.Changes = g.Map(rep.comparisons, func(c *compare.Result) g.Node {
+		opening.Changes = g.Map(rep.comparisons, func(c *compare.Result) g.Node {
 			return page.HTMLTable(largestChanges(c))
 		})
 	}
 	for _, c := range rep.comparisons {
-		o.Findings.Join(c.Findings...)
+		opening.Findings.Join(c.Findings...)
 	}
-	return o
+	return opening
 }
 
 // describePrices gives the price of an hour: of two systems in their order, and of more as a range. It is "" unless all
@@ -166,15 +166,15 @@ func (rep *Report) differingTopics() (topics []string) {
 // comparison, on the page and in a terminal.
 func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	target, picksOne := rep.targetAnswer(systems)
-	var a page.Answer
+	var answer page.Answer
 	switch {
 	case len(systems) == 1 && rep.comparisons == nil:
 		target.Headline = cmp.Or(target.Headline, "No SLO was set")
 		return target
 	case len(rep.comparisons) == 1:
-		a = rep.answerOfTwo(rep.comparisons[0])
+		answer = rep.answerOfTwo(rep.comparisons[0])
 	default:
-		a.Headline = rep.describeLatencyRanges()
+		answer.Headline = rep.describeLatencyRanges()
 	}
 
 	switch {
@@ -184,18 +184,18 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 		picksOne &&
 		sameTraffic(systems) &&
 		!slices.ContainsFunc(rep.comparisons, isUndecidedLive):
-		if a.Reasons == nil {
-			a.Reasons = []string{a.Headline + "."}
+		if answer.Reasons == nil {
+			answer.Reasons = []string{answer.Headline + "."}
 		}
-		target.Reasons = append(a.Reasons, target.Reasons...)
-		target.Range = a.Range
+		target.Reasons = append(answer.Reasons, target.Reasons...)
+		target.Range = answer.Range
 		return target
 	case rep.hasExplicitAttain():
-		a.Reasons = append(a.Reasons, target.Headline+". "+target.Reasons[0])
+		answer.Reasons = append(answer.Reasons, target.Headline+". "+target.Reasons[0])
 	case len(rep.comparisons) != 1: // a single comparison has the attainments in its table
-		a.Reasons = append(a.Reasons, rep.describeAttainments(systems))
+		answer.Reasons = append(answer.Reasons, rep.describeAttainments(systems))
 	}
-	return a
+	return answer
 }
 
 // isUndecidedLive reports whether live runs allow no verdict. Which of them meets an SLO then names no winner either.
@@ -239,7 +239,7 @@ func (rep *Report) describeAttainments(systems []system) string {
 
 // targetAnswer says which systems meet their targets. It has no headline if none has targets. picksOne reports that
 // all have the same targets, and that only one meets them or one does so at the least cost.
-func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool) {
+func (rep *Report) targetAnswer(systems []system) (answer page.Answer, picksOne bool) {
 	var targets, names []string
 	var withSLO, meetingSLO []system
 	for _, s := range systems {
@@ -257,32 +257,32 @@ func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool)
 
 	switch {
 	case withSLO == nil:
-		return a, false
+		return answer, false
 	case len(systems) == 1 && meetingSLO != nil:
-		a.Headline = "SLO met in every run"
+		answer.Headline = "SLO met in every run"
 	case len(systems) == 1:
-		a.Headline = "SLO missed in at least one run"
+		answer.Headline = "SLO missed in at least one run"
 	case meetingSLO == nil:
-		a.Headline = "None meets the SLO"
+		answer.Headline = "None meets the SLO"
 	case len(meetingSLO) == 1 && len(withSLO) == len(systems):
-		a.Headline = "Only " + names[0] + " meets the SLO"
+		answer.Headline = "Only " + names[0] + " meets the SLO"
 	case len(meetingSLO) == 1:
-		a.Headline = names[0] + " meets the SLO"
+		answer.Headline = names[0] + " meets the SLO"
 	default:
-		a.Headline = page.ListOf(names) + " meet the SLO" + rep.cheapestClause(meetingSLO)
+		answer.Headline = page.ListOf(names) + " meet the SLO" + rep.cheapestClause(meetingSLO)
 	}
 
-	a.Style = page.Good
+	answer.Style = page.Good
 	if meetingSLO == nil {
-		a.Style = page.Bad
+		answer.Style = page.Bad
 	}
-	a.Reasons = []string{"The SLO is " + targets[0] + ", without a growing queue."}
+	answer.Reasons = []string{"The SLO is " + targets[0] + ", without a growing queue."}
 	if len(targets) > 1 {
-		a.Reasons[0] = "The runs have different SLOs. Each must meet its own, without a growing queue."
+		answer.Reasons[0] = "The runs have different SLOs. Each must meet its own, without a growing queue."
 	}
 
 	allSameSLO := len(withSLO) == len(systems) && len(targets) == 1
-	return a, allSameSLO && meetingSLO != nil && (len(meetingSLO) == 1 || rep.cheapestClause(meetingSLO) != "")
+	return answer, allSameSLO && meetingSLO != nil && (len(meetingSLO) == 1 || rep.cheapestClause(meetingSLO) != "")
 }
 
 // sameTraffic reports whether all systems were offered one trace at one load.

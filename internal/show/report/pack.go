@@ -108,10 +108,10 @@ func (p *columnPacker) packRun(r *run, latencies []*compare.Latency, tailQuantil
 	arrival, end := requests.Numbers("arrival_ms"), requests.Numbers("end_ms")
 
 	// The admission and the end of a request are stored relative to its arrival.
-	admitted, life := slices.Clone(requests.Numbers("queue_ms")), slices.Clone(end)
+	admitted, lifetime := slices.Clone(requests.Numbers("queue_ms")), slices.Clone(end)
 	for i, submit := range requests.Numbers("submit_ms") {
 		admitted[i] += submit - arrival[i]
-		life[i] -= arrival[i]
+		lifetime[i] -= arrival[i]
 	}
 
 	p.packNumbers(packedColumn{Name: "arrival", Unit: timeUnitMs, Delta: true}, arrival)
@@ -119,7 +119,7 @@ func (p *columnPacker) packRun(r *run, latencies []*compare.Latency, tailQuantil
 	for _, l := range latencies {
 		p.packNumbers(packedColumn{Name: l.Key, Unit: timeUnitMs}, requests.Numbers(l.Column))
 	}
-	p.packNumbers(packedColumn{Name: "life", Unit: timeUnitMs}, life)
+	p.packNumbers(packedColumn{Name: "life", Unit: timeUnitMs}, lifetime)
 	for _, name := range []string{"input", "cached", "output"} {
 		p.packNumbers(packedColumn{Name: name, Unit: 1}, requests.Numbers(name+"_tokens"))
 	}

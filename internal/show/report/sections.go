@@ -115,15 +115,15 @@ func (rep *Report) partsSection() g.Node {
 		return htmlBar(only)
 	}
 	return page.Section("parts", "Where the time goes",
-		rep.taskBars(),
+		rep.renderTaskBars(),
 		page.Paragraph("note", "Mean time of a request from arrival to last token, in parts that add up. "+parts.Note),
 		page.Toolbar(g.Map(parts.Legend, partKey)),
 		g.Map(parts.Groups, group),
 		g.If(len(parts.Groups) == 0, page.Paragraph("empty", parts.Empty)))
 }
 
-// taskBars renders the mean time of tasks, or nothing if no run has split it.
-func (rep *Report) taskBars() g.Node {
+// renderTaskBars renders the mean time of tasks, or nothing if no run has split it.
+func (rep *Report) renderTaskBars() g.Node {
 	bars := rep.taskTimeBars()
 	return g.If(bars != nil, g.Group{
 		page.Paragraph("note", "Mean task time, over the tasks that began and ended in the run."),

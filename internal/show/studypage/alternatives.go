@@ -43,8 +43,8 @@ func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 	return better
 }
 
-// clearlyBetter continues the attainment of a [betterAtSamePrice].
-const clearlyBetter = ", which is clearly better"
+// clearlyBetterSuffix continues the attainment of a [betterAtSamePrice].
+const clearlyBetterSuffix = ", which is clearly better"
 
 // noticeableGain is the least difference between two attainments that an answer points out.
 const noticeableGain = 0.005
@@ -111,7 +111,7 @@ func sameLayout(a, b metrics.Deployment) bool { return a.Layout == b.Layout }
 
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row, with the range
 // of their attainments.
-func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium) {
+func addAlternatives(t *page.Table, answer *study.Recommendation, medium outputMedium) {
 	alternatives, partlyCorrected := shownAlternatives(answer), answer.Findings.Has("fit_not_applied")
 
 	type row struct {
@@ -121,59 +121,59 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, m outputMedium
 		attainments        []float64
 	}
 	var rows []row
-	for _, a := range alternatives {
-		r := row{
-			axis:      study.ShortAxis(a.Axis) + " ",
+	for _, alt := range alternatives {
+		newRow := row{
+			axis:      study.ShortAxis(alt.Axis) + " ",
 			separator: ", ",
 			cost:      noneFound(answer.Search.MaxGPUs),
 		}
-		if a.Fleet != nil {
-			r.cost = formatCost(a.Fleet)
-			keepsLayout := slices.EqualFunc(a.Fleet.Deployments, answer.Best.Deployments, sameLayout)
-			if a.Axis == tunable.Router && !keepsLayout { // the layout may explain more than the router
-				r.cost += " as " + poolsOf(a.Fleet)
-			} else if a.Axis == tunable.Router && !a.Asked {
-				r.cost += " with this layout"
+		if alt.Fleet != nil {
+			newRow.cost = formatCost(alt.Fleet)
+			keepsLayout := slices.EqualFunc(alt.Fleet.Deployments, answer.Best.Deployments, sameLayout)
+			if alt.Axis == tunable.Router && !keepsLayout { // the layout may explain more than the router
+				newRow.cost += " as " + poolsOf(alt.Fleet)
+			} else if alt.Axis == tunable.Router && !alt.Asked {
+				newRow.cost += " with this layout"
 			}
-			if a.Advisory && isCheaper(a.Fleet, answer.Best) {
-				r.cost += ", if you supply that router yourself" + m.hint(" (--router)")
+			if alt.Advisory && isCheaper(alt.Fleet, answer.Best) {
+				newRow.cost += ", if you supply that router yourself" + medium.hint(" (--router)")
 			}
-			if partlyCorrected && !isCorrected(a.Fleet) {
-				r.cost += " (not corrected)"
+			if partlyCorrected && !isCorrected(alt.Fleet) {
+				newRow.cost += " (not corrected)"
 			}
-			if a.Fleet == betterAtSamePrice(answer) {
-				r.remark = clearlyBetter
+			if alt.Fleet == betterAtSamePrice(answer) {
+				newRow.remark = clearlyBetterSuffix
 			}
-		} else if a.Excluded {
-			r.cost = "cannot run"
+		} else if alt.Excluded {
+			newRow.cost = "cannot run"
 		}
 
 		// Levers, a single pool and bucket borders each have their own wording.
-		value := alternativeValue(&a)
-		if how, lever := leverChange(&a, answer.Best); how != "" {
-			r.axis = how + " "
-			r.separator = " or "
-			r.cost += otherLevers(a.Fleet, lever)
+		value := alternativeValue(&alt)
+		if how, lever := leverChange(&alt, answer.Best); how != "" {
+			newRow.axis = how + " "
+			newRow.separator = " or "
+			newRow.cost += otherLevers(alt.Fleet, lever)
 			value = lever
-		} else if a.Axis == "pools" && value == study.OnePool {
-			r.axis, value = "", axisPhrase(a.Axis, value)
-		} else if a.Border != nil {
-			r.axis = study.BucketsAt
-			value = strconv.Itoa(a.Border.Tokens)
-			if a.Border.Routing != "" {
-				value += " (" + a.Border.Routing + ")"
+		} else if alt.Axis == "pools" && value == study.OnePool {
+			newRow.axis, value = "", axisPhrase(alt.Axis, value)
+		} else if alt.Border != nil {
+			newRow.axis = study.BucketsAt
+			value = strconv.Itoa(alt.Border.Tokens)
+			if alt.Border.Routing != "" {
+				value += " (" + alt.Border.Routing + ")"
 			}
 		}
 
 		i := slices.IndexFunc(rows, func(o row) bool {
-			return o.axis == r.axis && o.cost == r.cost && o.remark == r.remark
+			return o.axis == newRow.axis && o.cost == newRow.cost && o.remark == newRow.remark
 		})
 		if i < 0 {
-			i, rows = len(rows), append(rows, r)
+			i, rows = len(rows), append(rows, newRow)
 		}
 		rows[i].values = append(rows[i].values, value)
-		if a.Fleet != nil && a.Fleet.Attainment != nil && !a.Fleet.Estimated {
-			rows[i].attainments = append(rows[i].attainments, attainmentOf(a.Fleet, &answer.Target))
+		if alt.Fleet != nil && alt.Fleet.Attainment != nil && !alt.Fleet.Estimated {
+			rows[i].attainments = append(rows[i].attainments, attainmentOf(alt.Fleet, &answer.Target))
 		}
 	}
 

@@ -155,7 +155,7 @@ func compareWithBest(f *study.Fleet, r *study.Recommendation) string {
 	sameCost := "the same cost, and an SLO attainment of " + decidingAttainment(f, &r.Target)
 	switch {
 	case better != nil && better.Digest == f.Digest:
-		return sameCost + clearlyBetter
+		return sameCost + clearlyBetterSuffix
 	case f.Job != nil:
 		return "meets the SLO, " + describeJob(f)
 	case price > bestPrice:

@@ -272,7 +272,7 @@ func UsefulSavings(savings []study.Saving) []study.Saving {
 
 // addSavings adds a row for each of the most useful opt-in optimizations. Beside a table of GPU types, only
 // the first has room.
-func addSavings(t *page.Table, r *study.Recommendation, m outputMedium) {
+func addSavings(t *page.Table, r *study.Recommendation, medium outputMedium) {
 	savings := UsefulSavings(r.CheaperIf)
 	comparesGPUs := len(comparedGPUs(r)) > 1
 	if comparesGPUs && len(savings) > 1 {
@@ -296,7 +296,7 @@ func addSavings(t *page.Table, r *study.Recommendation, m outputMedium) {
 			label = "optimized"
 		}
 		t.AddText(label, text+", if "+conditionsOf(s.Levers)+
-			m.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
+			medium.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
 	}
 }
 
@@ -321,8 +321,8 @@ func remainingSettings(f *study.Fleet) string {
 		"num_instances", "mode", "name", "input_length_min", "backend",
 		"pipeline_parallel_size", "decode_context_parallel_size"}
 	var parts, leverKeys []string
-	for _, n := range usedLevers(f) {
-		leverKeys = append(leverKeys, n.keys...)
+	for _, used := range usedLevers(f) {
+		leverKeys = append(leverKeys, used.keys...)
 	}
 
 	for _, m := range f.Settings {

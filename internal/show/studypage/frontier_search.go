@@ -19,16 +19,16 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 	var gpus []string
 	for _, p := range points {
 		gpus = page.AppendNew(gpus, p.GPU)
-		split := p.Pools == study.SplitPools
+		disaggregated := p.Pools == study.SplitPools
 		i := slices.IndexFunc(t.curves, func(c costCurve) bool {
-			return c.name == p.GPU && c.disaggregated == split
+			return c.name == p.GPU && c.disaggregated == disaggregated
 		})
 		if i < 0 {
 			i = len(t.curves)
 			t.curves = append(t.curves, costCurve{
 				name:          p.GPU,
 				colour:        1 + slices.Index(gpus, p.GPU),
-				disaggregated: split,
+				disaggregated: disaggregated,
 			})
 		}
 
@@ -46,13 +46,13 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 
 // byPools returns the curves that decide the answer, and the splits beside them. Splits decide only if
 // there is no single pool.
-func (t *tradeoff) byPools() (deciding, splits []costCurve) {
+func (t *tradeoff) byPools() (deciding, disaggregated []costCurve) {
 	deciding = lists.Filter(t.curves, func(c costCurve) bool { return !c.disaggregated })
-	splits = lists.Filter(t.curves, func(c costCurve) bool { return c.disaggregated })
+	disaggregated = lists.Filter(t.curves, func(c costCurve) bool { return c.disaggregated })
 	if deciding == nil {
-		return splits, nil
+		return disaggregated, nil
 	}
-	return deciding, splits
+	return deciding, disaggregated
 }
 
 const noFrontier = "No layout can run"
@@ -115,9 +115,9 @@ func frontierTables(r *study.Recommendation) []page.Table {
 		return tables
 	}
 	t := frontierTradeoff(points)
-	deciding, splits := t.byPools()
+	deciding, disaggregated := t.byPools()
 	return slices.Concat(tables, t.tables(frontierUnit(points)+":", deciding, nil),
-		t.tables("Prefill/decode (P/D) disaggregation, where it costs less:", splits, deciding))
+		t.tables("Prefill/decode (P/D) disaggregation, where it costs less:", disaggregated, deciding))
 }
 
 // tables have a row for each speed and a column for each curve. They leave out the points that cost no less

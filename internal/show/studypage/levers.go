@@ -83,8 +83,8 @@ func usedLevers(f *study.Fleet) (levers []usedLever) {
 // describeLevers lists the levers of a fleet, or is "".
 func describeLevers(f *study.Fleet) string {
 	var texts []string
-	for _, n := range usedLevers(f) {
-		texts = append(texts, n.text)
+	for _, used := range usedLevers(f) {
+		texts = append(texts, used.text)
 	}
 	if last := len(texts) - 1; last > 0 {
 		return strings.Join(texts[:last], ", ") + " and " + texts[last]
@@ -94,8 +94,8 @@ func describeLevers(f *study.Fleet) string {
 
 // leverNames names the levers of a fleet, which may be nil.
 func leverNames(f *study.Fleet) (names []string) {
-	for _, n := range usedLevers(cmp.Or(f, &study.Fleet{})) {
-		names = append(names, n.lever)
+	for _, used := range usedLevers(cmp.Or(f, &study.Fleet{})) {
+		names = append(names, used.lever)
 	}
 	return names
 }
@@ -116,9 +116,9 @@ func leverChange(a *study.Alternative, best *study.Fleet) (how, name string) {
 	if tunable.LeverNamed(value).Key == a.Axis {
 		return "with", value
 	}
-	for _, n := range usedLevers(best) {
-		if value == "default" && tunable.LeverNamed(n.lever).Key == a.Axis {
-			return "without", n.lever
+	for _, used := range usedLevers(best) {
+		if value == "default" && tunable.LeverNamed(used.lever).Key == a.Axis {
+			return "without", used.lever
 		}
 	}
 	return "", ""

@@ -95,7 +95,7 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 
 // sweepPlots shows each series of a sweep against its load. The one with the highest knee gets the bands.
 func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDigest) []page.Plot {
-	c := loadChart{
+	chart := loadChart{
 		target:     &sweep.Target,
 		kneeName:   "knee",
 		slowerName: "up to " + roundedPercent(sweep.SlowerFactor-1) + " slower",
@@ -103,44 +103,44 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 	key := sweep.Target.FigureOf
 	attainmentKey := attainmentColumn(&sweep.Target, records).key
 	highestKnee := 0.0
-	for _, k := range sweep.Knees {
-		if len(k.Labels) != len(sweep.Axes)-1 {
+	for _, knee := range sweep.Knees {
+		if len(knee.Labels) != len(sweep.Axes)-1 {
 			continue
 		}
 
-		loadAxis := sweep.Axes[len(k.Labels)]
-		c.x.Label = loadAxes[loadAxis]
-		s := loadSeries{
-			name: pointLabel(sweep.Axes[:len(k.Labels)], func(i int) string {
-				return k.Labels[i]
+		loadAxis := sweep.Axes[len(knee.Labels)]
+		chart.x.Label = loadAxes[loadAxis]
+		series := loadSeries{
+			name: pointLabel(sweep.Axes[:len(knee.Labels)], func(i int) string {
+				return knee.Labels[i]
 			}),
 		}
-		if k.Fails != nil {
-			s.knee = k.Meets
+		if knee.Fails != nil {
+			series.knee = knee.Meets
 		}
-		if page.OrNaN(k.Meets) > highestKnee {
-			highestKnee, c.bandedIndex = *k.Meets, len(c.series)
+		if page.OrNaN(knee.Meets) > highestKnee {
+			highestKnee, chart.bandedIndex = *knee.Meets, len(chart.series)
 		}
 
 		for _, r := range records {
-			if r["status"] == string(study.OK) && isOfSeries(r, sweep.Axes, k.Labels) {
+			if r["status"] == string(study.OK) && isOfSeries(r, sweep.Axes, knee.Labels) {
 				values := [...]float64{
 					r.Number(key("ttft")),
 					r.Number(key("tpot")),
 					r.Number(key("e2e_latency")),
 					r.Number(attainmentKey),
 				}
-				s.points = append(s.points, loadPoint{r.Number(loadAxis), values, expected[r["digest"]]})
+				series.points = append(series.points, loadPoint{r.Number(loadAxis), values, expected[r["digest"]]})
 			}
 		}
 		for _, p := range sweep.Points {
-			if p.Slower && p.Status == study.OK && slices.Equal(p.Labels, k.Labels) {
-				s.slowerPoints = append(s.slowerPoints, pointOf(page.OrNaN(p.Load), p.Latency, nil))
+			if p.Slower && p.Status == study.OK && slices.Equal(p.Labels, knee.Labels) {
+				series.slowerPoints = append(series.slowerPoints, pointOf(page.OrNaN(p.Load), p.Latency, nil))
 			}
 		}
-		c.series = append(c.series, s)
+		chart.series = append(chart.series, series)
 	}
-	return append(c.plots(), c.rangePlot()...)
+	return append(chart.plots(), chart.rangePlot()...)
 }
 
 // plots shows attainment and latencies against load, with the targets and the knees. It leaves E2E
@@ -149,7 +149,7 @@ func (c *loadChart) plots() (plots []page.Plot) {
 	sla := *cmp.Or(c.target.SLA, &metrics.SLA{})
 	bounds := [...]*float64{sla.TTFTMs, sla.ITLMs, sla.E2EMs, &c.target.Attain}
 	for i, name := range [...]string{"TTFT", "TPOT", "E2E", "attainment"} {
-		p := page.Plot{
+		plot := page.Plot{
 			Key:   loadPlotPrefix + strings.ToLower(name),
 			Title: c.target.Percentile() + " " + name + " as the load grows",
 			X:     c.x,
@@ -157,32 +157,32 @@ func (c *loadChart) plots() (plots []page.Plot) {
 			Help:  "The " + c.kneeName + " marks the highest load that meets the SLO.",
 		}
 		metric := func(point loadPoint) float64 { return point.values[i] }
-		p.Series = c.lines(metric)
-		if p.Series == nil || (name == "E2E" && bounds[i] == nil) {
+		plot.Series = c.lines(metric)
+		if plot.Series == nil || (name == "E2E" && bounds[i] == nil) {
 			continue
 		}
 
-		isAttainment := p.Key == attainmentPlotKey
+		isAttainment := plot.Key == attainmentPlotKey
 		if !isAttainment {
-			scaleLatencies(&p, bounds[i])
+			scaleLatencies(&plot, bounds[i])
 		}
 
 		// The band spans from the predicted latencies to those on slower servers.
 		s := &c.series[c.bandedIndex]
-		p.Series = c.withBand(
-			p.Series,
+		plot.Series = c.withBand(
+			plot.Series,
 			c.slowerName,
 			curveOf(s.points, metric),
-			extendAboveTop(&p, curveOf(s.slowerPoints, metric)),
+			extendAboveTop(&plot, curveOf(s.slowerPoints, metric)),
 		)
-		if from, to := p.Extent(0); bounds[i] != nil && p.Limit == nil {
-			p.Series = append(p.Series, page.TargetLine(min(from, c.x.From), to, *bounds[i]))
+		if from, to := plot.Extent(0); bounds[i] != nil && plot.Limit == nil {
+			plot.Series = append(plot.Series, page.TargetLine(min(from, c.x.From), to, *bounds[i]))
 		}
-		if low, _ := p.Extent(1); isAttainment {
-			p.Title, p.Y = "requests within the SLO as the load grows", page.Axis{Unit: "share", From: low}
+		if low, _ := plot.Extent(1); isAttainment {
+			plot.Title, plot.Y = "requests within the SLO as the load grows", page.Axis{Unit: "share", From: low}
 		}
 
-		plots = append(plots, p)
+		plots = append(plots, plot)
 	}
 	return plots
 }

@@ -23,7 +23,7 @@ func studyOrigin(live bool, system string, hardware page.Hardware) string {
 }
 
 func recommendationOpening(r *study.Recommendation, records []study.Record) *page.Opening {
-	o := &page.Opening{Origin: page.OriginOf(false), Title: "A recommendation", Findings: r.Findings,
+	opening := &page.Opening{Origin: page.OriginOf(false), Title: "A recommendation", Findings: r.Findings,
 		Answer: page.Answer{
 			Headline: "No fleet meets the SLO",
 			Style:    page.Bad,
@@ -31,7 +31,7 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 		}}
 	fleet := cmp.Or(r.Best, r.Closest)
 	if fleet == nil {
-		return o
+		return opening
 	}
 
 	var trial study.Record
@@ -40,12 +40,12 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	}
 
 	hardware := hardwareOfStudy(fleet.Deployments, fleet.System)
-	o.Origin = studyOrigin(false, fleet.System, hardware)
-	o.Title = cmp.Or(hardware.Title(fleet.GPUs), human.Plural(fleet.Instances, "instance"))
-	o.Lead = "The closest fleet: " + human.Join("; ", describeFleet(fleet), describeLevers(fleet)) + "."
+	opening.Origin = studyOrigin(false, fleet.System, hardware)
+	opening.Title = cmp.Or(hardware.Title(fleet.GPUs), human.Plural(fleet.Instances, "instance"))
+	opening.Lead = "The closest fleet: " + human.Join("; ", describeFleet(fleet), describeLevers(fleet)) + "."
 	if r.Best != nil {
-		o.Lead = "The recommended fleet: " + describeFleet(fleet) + "."
-		o.Answer = recommendedAnswer(r)
+		opening.Lead = "The recommended fleet: " + describeFleet(fleet) + "."
+		opening.Answer = recommendedAnswer(r)
 
 		// The title prefers the offered rate to the throughput, where that rate is known.
 		rate := trial.Number(summarykey.RequestThroughput)
@@ -55,37 +55,37 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 			rate = float64(l.Tasks) / l.SpanS
 		}
 		if rate > 0 && fleet.Job == nil {
-			o.Title += " " + page.AtRate(rate)
+			opening.Title += " " + page.AtRate(rate)
 		}
 	} else if n := trial.Number(summarykey.NumRequests); n > 0 {
-		o.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
+		opening.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
 	}
-	o.Answer.Range = human.Join(
-		" ", o.Answer.Range, strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
+	opening.Answer.Range = human.Join(
+		" ", opening.Answer.Range, strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
 
 	cost := page.CostTile(page.OrNaN(fleet.USDPerHour), page.OrNaN(fleet.USDPerMillion), fleet.GPUs)
-	if o.Answer.Price != "" && fleet.USDPerMillion != nil { // the answer has the price of an hour
+	if opening.Answer.Price != "" && fleet.USDPerMillion != nil { // the answer has the price of an hour
 		cost = page.Tile{Value: page.Dollars(*fleet.USDPerMillion), Name: "per million output tokens"}
 	}
 
 	attainment, scope := fleet.Deciding(&r.Target)
-	o.Tiles = append([]page.Tile{page.AttainmentTile(attainment, fleet.Meets), cost},
+	opening.Tiles = append([]page.Tile{page.AttainmentTile(attainment, fleet.Meets), cost},
 		trialLatencies(trial, &r.Target)...)
-	o.Tiles[0].Remark = cmp.Or(scope, missedPeak(fleet))
+	opening.Tiles[0].Remark = cmp.Or(scope, missedPeak(fleet))
 	if c := r.Confirmation; r.Refuted() { // the metrics of the given traffic would flatter the fleet
-		o.Tiles = []page.Tile{
+		opening.Tiles = []page.Tile{
 			page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false),
 			page.CostTile(page.OrNaN(fleet.USDPerHour), math.NaN(), fleet.GPUs),
 		}
-		o.Tiles[0].Remark = "on the traffic repeated for " + repetitionLength(c)
+		opening.Tiles[0].Remark = "on the traffic repeated for " + repetitionLength(c)
 	} else if r.Best != nil {
-		o.Tiles[0].Remark = strings.TrimSpace(o.Tiles[0].Remark + repeatedAttainmentNote(r))
+		opening.Tiles[0].Remark = strings.TrimSpace(opening.Tiles[0].Remark + repeatedAttainmentNote(r))
 	}
 
 	if r.Baseline != nil {
-		o.Tiles = append(o.Tiles, todayTile(r))
+		opening.Tiles = append(opening.Tiles, todayTile(r))
 	}
-	return o
+	return opening
 }
 
 // todayTile shows the size of today's fleet, and how it did.
@@ -100,7 +100,7 @@ func todayTile(r *study.Recommendation) page.Tile {
 
 // recommendedAnswer is the verdict on the best fleet, with a paragraph on what it meets and one on slower servers.
 func recommendedAnswer(r *study.Recommendation) page.Answer {
-	a, f := page.Answer{
+	answer, best := page.Answer{
 		Headline: "SLO met by the cheapest fleet found",
 		Style:    page.Good,
 		Range:    onSlowerServers(r),
@@ -112,29 +112,29 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 		}
 	}
 
-	a.Price = page.HourlyPrice(page.OrNaN(f.USDPerHour))
+	answer.Price = page.HourlyPrice(page.OrNaN(best.USDPerHour))
 	if today := r.Baseline; today != nil {
 		if !today.LogDiffers() && !today.Unscaled { // else no saving is claimed
-			a.Price = page.PriceChange(page.OrNaN(today.USDPerHour), page.OrNaN(f.USDPerHour))
+			answer.Price = page.PriceChange(page.OrNaN(today.USDPerHour), page.OrNaN(best.USDPerHour))
 		}
-		a.Headline, paragraph = savingAnswer(f, today)
+		answer.Headline, paragraph = savingAnswer(best, today)
 	}
 
 	if r.MaxLoad != nil {
-		a.Headline = "The most traffic: " + describeMaxLoad(r)
+		answer.Headline = "The most traffic: " + describeMaxLoad(r)
 		paragraph = "" // it would continue the other headline
 		if *r.MaxLoad < 1 && maximizedAxis(r) == scaleAxis {
 			paragraph = "So these GPUs do not serve all of your traffic."
-			a.Style = page.Bad
+			answer.Style = page.Bad
 		}
 	}
 
-	addSentence("The job ", describeJob(f))
-	addSentence("The fleet needs ", describeLevers(f))
+	addSentence("The job ", describeJob(best))
+	addSentence("The fleet needs ", describeLevers(best))
 	addSentence("The SLO is ", describeTarget(&r.Target, shownLoad(r)))
 	addSentence("The headroom is ", withExcerptNote(r, describeHeadroom(r)))
-	a.Reasons = []string{paragraph}
-	return a
+	answer.Reasons = []string{paragraph}
+	return answer
 }
 
 // trialLatencies shows the latencies of a trial at the percentile of the target.
@@ -156,31 +156,31 @@ func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
 
 func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDigest) *page.Opening {
 	origin := studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System))
-	o := &page.Opening{Origin: origin, Title: sweepTitle(s, records), Findings: s.Findings}
+	opening := &page.Opening{Origin: origin, Title: sweepTitle(s, records), Findings: s.Findings}
 
 	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool {
 		return r["meets"] != "true"
 	})
-	o.Lead = human.Plural(len(records), "trial") + "."
+	opening.Lead = human.Plural(len(records), "trial") + "."
 	if len(records) > 0 && page.All(records, func(r study.Record) bool {
 		return r.Number(summarykey.NumRequests) == records[0].Number(summarykey.NumRequests)
 	}) {
-		o.Lead = human.Plural(len(records), "trial") + " of " +
+		opening.Lead = human.Plural(len(records), "trial") + " of " +
 			page.Requests(records[0].Number(summarykey.NumRequests)) + " each."
 	}
 	if s.Target.SLA != nil && !variesSLO(s) {
-		o.Lead += " The SLO is " + describeTarget(&s.Target, s.Load) + "."
+		opening.Lead += " The SLO is " + describeTarget(&s.Target, s.Load) + "."
 	}
 
 	passing := withoutSuperseded(s, meeting)
 	if len(passing) == 0 {
-		o.Answer = page.Answer{Headline: "No trial meets the SLO", Style: page.Bad}
-		return o
+		opening.Answer = page.Answer{Headline: "No trial meets the SLO", Style: page.Bad}
+		return opening
 	}
 
-	o.Answer = page.Answer{Headline: describeMetCount(s, records)}
+	opening.Answer = page.Answer{Headline: describeMetCount(s, records)}
 	if hasSLO(s) {
-		o.Answer.Style = page.Good
+		opening.Answer.Style = page.Good
 	}
 
 	// If each trial has its own SLO, the latency tiles show no bounds.
@@ -190,25 +190,25 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 	}
 
 	best, how := bestTrial(s.Axes, passing)
-	o.Answer.Reasons = []string{
+	opening.Answer.Reasons = []string{
 		fmt.Sprintf("The figures are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial")),
 	}
 	column := attainmentColumn(&s.Target, []study.Record{best})
 	if attainment := best.Number(column.key); !math.IsNaN(attainment) {
-		o.Tiles = []page.Tile{page.AttainmentTile(&attainment, true)}
+		opening.Tiles = []page.Tile{page.AttainmentTile(&attainment, true)}
 		if column.key == study.LowestColumn {
-			o.Tiles[0].Remark = column.name
+			opening.Tiles[0].Remark = column.name
 		}
 	}
 
 	perHour := best.Number("usd_per_hour")
-	o.Answer.Price = page.HourlyPrice(perHour)
-	o.Answer.Range = human.Join(
+	opening.Answer.Price = page.HourlyPrice(perHour)
+	opening.Answer.Range = human.Join(
 		" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
-	o.Tiles = append(o.Tiles,
+	opening.Tiles = append(opening.Tiles,
 		page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
-	o.Tiles = append(o.Tiles, trialLatencies(best, &target)...)
-	return o
+	opening.Tiles = append(opening.Tiles, trialLatencies(best, &target)...)
+	return opening
 }
 
 // replaceHeadline gives the opening of a sweep another headline. The metrics of its best trial stay only if a

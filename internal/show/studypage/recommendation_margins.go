@@ -95,21 +95,21 @@ func withExcerptNote(r *study.Recommendation, margin string) string {
 func describeHeadroom(r *study.Recommendation) string {
 	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
 	quantity := scaledQuantity(shownLoad(r))
-	switch h := r.Headroom; {
+	switch headroom := r.Headroom; {
 	case r.MaxLoad != nil:
 		return ""
-	case h == nil && loadFellShort(r):
+	case headroom == nil && loadFellShort(r):
 		return "unknown, since a higher load was not reached"
-	case h == nil:
+	case headroom == nil:
 		return ""
-	case *h == 1:
+	case *headroom == 1:
 		return "less than 5 % more " + quantity
-	case *h < 2 && allMeet:
-		return fmt.Sprintf("at least %.0f %% more %s; a higher load could not be tried", 100*(*h-1), quantity)
+	case *headroom < 2 && allMeet:
+		return fmt.Sprintf("at least %.0f %% more %s; a higher load could not be tried", 100*(*headroom-1), quantity)
 	case allMeet:
 		return "at least 100 % more " + quantity
 	default:
-		return fmt.Sprintf("%.0f %% more %s", 100*(*h-1), quantity)
+		return fmt.Sprintf("%.0f %% more %s", 100*(*headroom-1), quantity)
 	}
 }
 

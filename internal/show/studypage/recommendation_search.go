@@ -11,14 +11,14 @@ import (
 )
 
 // describeSearch says how far the search reaches.
-func describeSearch(r *study.Recommendation, m outputMedium) string {
+func describeSearch(r *study.Recommendation, medium outputMedium) string {
 	s := &r.Search
 	combinations := human.Plural(s.Shapes, "configuration")
 	effort := human.Plural(s.Trials, "trial") + " of " + combinations
 
 	switch c := r.Confirmation; {
 	case s.Shapes == 0:
-		remedy := "name other GPUs, or other layouts" + m.hint(" with --also")
+		remedy := "name other GPUs, or other layouts" + medium.hint(" with --also")
 		for _, e := range s.Excluded {
 			remedy = cmp.Or(e.Remedy, remedy)
 		}
@@ -29,15 +29,15 @@ func describeSearch(r *study.Recommendation, m outputMedium) string {
 		return "no cheaper fleet among " + combinations
 	case r.Best == nil:
 		return fmt.Sprintf("none found up to %s in %s", human.Plural(s.MaxGPUs, "GPU"), effort) +
-			m.hint("; a higher --max-trials tries all")
+			medium.hint("; a higher --max-trials tries all")
 	case s.Brief, c != nil && c.Replaced != nil:
 		return "nothing cheaper found"
 	}
-	return "nothing cheaper in " + effort + m.hint("; a higher --max-trials tries every cheaper fleet")
+	return "nothing cheaper in " + effort + medium.hint("; a higher --max-trials tries every cheaper fleet")
 }
 
 // describeUntried names what the search did not try, and what may therefore be cheaper.
-func describeUntried(r *study.Recommendation, m outputMedium) string {
+func describeUntried(r *study.Recommendation, medium outputMedium) string {
 	var names []string
 
 	// The token budgets get no name of their own: "other engine settings" covers them.
@@ -58,9 +58,9 @@ func describeUntried(r *study.Recommendation, m outputMedium) string {
 		names = append(names, "class priorities")
 	}
 
-	text := page.ListOf(append(names, "other engine settings")) + m.hint(" (--also)")
+	text := page.ListOf(append(names, "other engine settings")) + medium.hint(" (--also)")
 	if r.Search.Skipped != nil {
-		text += ", " + describeSkipped(r.Search.Skipped) + m.hint(" (--thorough)")
+		text += ", " + describeSkipped(r.Search.Skipped) + medium.hint(" (--thorough)")
 	}
 	if len(comparedGPUs(r)) > 1 {
 		text += ", mixed GPU types"
@@ -100,19 +100,19 @@ func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page
 
 // addSearch says what was searched, and why shapes were excluded if no fleet passes.
 // It adds nothing if a finding has made the whole answer void.
-func addSearch(t *page.Table, r *study.Recommendation, m outputMedium) {
+func addSearch(t *page.Table, r *study.Recommendation, medium outputMedium) {
 	if isVoid(r) {
 		return
 	}
 	s := &r.Search
 	label := "search"
-	text := describeSearch(r, m)
+	text := describeSearch(r, medium)
 	if r.Best != nil && describeAlsoTried(r) != "" {
 		label = "also tried"
 		text = describeAlsoTried(r) + "; " + text
 	}
 	if s.Shapes > 0 {
-		text += "; untried: " + describeUntried(r, m)
+		text += "; untried: " + describeUntried(r, medium)
 	}
 	t.AddText(label, text)
 	if r.Best == nil {

@@ -40,14 +40,14 @@ func withChanges(changes map[string]string) string {
 // strongestCases returns the sensitivity cases that move an answer most in each direction; either may be nil. strain is
 // greater for more GPUs or less load.
 func strongestCases(
-	cases []study.Dependence, strain func(*study.Dependence) float64,
+	cases []study.Dependence, severity func(*study.Dependence) float64,
 ) (harder, easier *study.Dependence) {
 	for i := range cases {
 		switch d := &cases[i]; {
 		case !d.Moves:
-		case d.Harder && (harder == nil || strain(d) > strain(harder)):
+		case d.Harder && (harder == nil || severity(d) > severity(harder)):
 			harder = d
-		case !d.Harder && (easier == nil || strain(d) < strain(easier)):
+		case !d.Harder && (easier == nil || severity(d) < severity(easier)):
 			easier = d
 		}
 	}

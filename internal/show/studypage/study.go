@@ -161,7 +161,7 @@ func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesBy
 	if t := sweepTradeoff(sweep.Axes, records); t != nil {
 		s.frontierPlots = t.plots()
 		s.opening.First = s.frontierSection(
-			"Each point is labelled with its " + study.ShortAxis(sweepLoad(sweep.Axes, records)) + ".")
+			"Each point is labelled with its " + study.ShortAxis(tradeoffLoadAxis(sweep.Axes, records)) + ".")
 		if headline := t.sweepHeadline(sweep, records); headline != "" {
 			replaceHeadline(s.opening, headline, sweep.Target.SLA != nil)
 			s.opening.Answer.Price = "" // the headline is about no single fleet

@@ -124,7 +124,7 @@ func targetOfSweep(s *study.Sweep) string {
 // sweepHeadline says where a token costs least. It is "" unless every series ran the same listed loads,
 // because a series could otherwise lose by a load that it was never given.
 func (t *tradeoff) sweepHeadline(s *study.Sweep, records []study.Record) string {
-	loadAxis := sweepLoad(s.Axes, records)
+	loadAxis := tradeoffLoadAxis(s.Axes, records)
 	otherAxes := slices.DeleteFunc(slices.Clone(s.Axes), func(axis string) bool { return axis == loadAxis })
 	loadsBySeries := map[string]string{} // only those that ran
 	for _, r := range records {

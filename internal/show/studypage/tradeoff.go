@@ -260,8 +260,8 @@ func (t *tradeoff) plot(key, title string, metric func(operatingPoint) float64) 
 	return p
 }
 
-// sweepLoad returns the axis of the load, if a sweep tries several systems under several loads. Else it is "".
-func sweepLoad(axes []string, records []study.Record) string {
+// tradeoffLoadAxis returns the axis of the load, if a sweep tries several systems under several loads. Else it is "".
+func tradeoffLoadAxis(axes []string, records []study.Record) string {
 	varies := func(axis string) bool {
 		return slices.ContainsFunc(records, func(r study.Record) bool {
 			return r[axis] != records[0][axis]
@@ -269,8 +269,8 @@ func sweepLoad(axes []string, records []study.Record) string {
 	}
 	load := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" && varies(axis) })
 	namesSystems := func(axis string) bool {
-		ofTheQuestion := axis == "seed" || strings.HasPrefix(axis, "sla") || strings.HasPrefix(axis, "metrics")
-		return !page.IsLoad(axis) && !ofTheQuestion && varies(axis)
+		leavesSystemAlone := axis == "seed" || strings.HasPrefix(axis, "sla") || strings.HasPrefix(axis, "metrics")
+		return !page.IsLoad(axis) && !leavesSystemAlone && varies(axis)
 	}
 	if load < 0 || !slices.ContainsFunc(axes, namesSystems) {
 		return ""
@@ -281,7 +281,7 @@ func sweepLoad(axes []string, records []study.Record) string {
 // sweepTradeoff returns a curve for each system of a sweep over systems and loads. It returns nil for any
 // other sweep, and for one that names no GPUs.
 func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
-	loadAxis := sweepLoad(axes, records)
+	loadAxis := tradeoffLoadAxis(axes, records)
 	if loadAxis == "" {
 		return nil
 	}

@@ -134,11 +134,11 @@ func (e *Exporter) waitForQueue() {
 func (e *Exporter) run(ctx context.Context) {
 	defer close(e.done)
 	for first := range e.queue {
-		batch, tasks := e.collectBatch(first)
+		batch, numTasks := e.collectBatch(first)
 		if err := e.post(ctx, batch); err != nil {
 			e.firstErr = cmp.Or(e.firstErr, err)
 		} else {
-			e.numSentTasks += tasks
+			e.numSentTasks += numTasks
 		}
 	}
 }

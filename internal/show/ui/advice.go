@@ -33,50 +33,50 @@ func (v formValues) errorText(setupLetter string, cmdErr *commandError) string {
 }
 
 // renderRefusedTrial shows why a trial of a setup did not run.
-func (q *checkedForm) renderRefusedTrial(setupLetter string, trial *study.Point) g.Node {
-	reason := q.namedFields(setupLetter).rewordForPage(trial.Reason, trial.ReasonAdvice)
+func (cf *checkedForm) renderRefusedTrial(setupLetter string, trial *study.Point) g.Node {
+	reason := cf.namedFields(setupLetter).rewordForPage(trial.Reason, trial.ReasonAdvice)
 	return errorParagraph(withCapital(reason))
 }
 
 // adviceButton returns the button that applies advice to a setup or leads to its field, or nil if there is no such field.
-func (q *checkedForm) adviceButton(setupLetter string, advised advice.Advice) g.Node {
-	field, hasField := q.fieldOf(setupLetter, advised.Key)
-	scaleIsHidden := advised.Key == scaleField.configKey && q.hasLog() && !hasField // the load is counted in another way
+func (cf *checkedForm) adviceButton(setupLetter string, advised advice.Advice) g.Node {
+	field, hasField := cf.fieldForKey(setupLetter, advised.Key)
+	scaleIsHidden := advised.Key == scaleField.configKey && cf.hasLog() && !hasField // the load is counted in another way
 
 	switch {
-	case advised.Key == "arrival."+byUsers && q.loadKind() != byUsers:
+	case advised.Key == "arrival."+byUsers && cf.loadKind() != byUsers:
 		return setFieldsButton("Count users or agents", url.Values{loadKindField.name: {byUsers}})
 	case advised.Key == "arrival.mode", scaleIsHidden:
 		return goToButton(loadKindField)
 	case !hasField:
 		return nil
 	case field.name == modelField.name:
-		return q.modelButtons(setupLetter)
+		return cf.modelButtons(setupLetter)
 	case advised.Value == "":
 		return goToButton(field)
 	}
-	return q.settingsButton(setupLetter, map[string]string{advised.Key: advised.Value})
+	return cf.settingsButton(setupLetter, map[string]string{advised.Key: advised.Value})
 }
 
 // modelButtons offers to upload a model's config.json. If a setup has its model from a launch line or a file, a second
 // button switches it to the form's model.
-func (q *checkedForm) modelButtons(setupLetter string) g.Node {
+func (cf *checkedForm) modelButtons(setupLetter string) g.Node {
 	useFormModel := url.Values{
-		modelField.name: {q.modelName},
+		modelField.name: {cf.modelName},
 		useFormModelField.forSetup(setupLetter).name: {"on"},
 	}
 	return g.Group{
 		pickFileButton("Choose its config.json"),
-		g.If(!q.usesFormModel(setupLetter), setFieldsButton("Enter the model’s name", useFormModel)),
+		g.If(!cf.usesFormModel(setupLetter), setFieldsButton("Enter the model’s name", useFormModel)),
 	}
 }
 
 // settingsButton returns the button that enters settings in the form, or nil if there are none or one has no field.
-func (q *checkedForm) settingsButton(setupLetter string, valuesByKey map[string]string) g.Node {
+func (cf *checkedForm) settingsButton(setupLetter string, valuesByKey map[string]string) g.Node {
 	fieldValues := url.Values{}
 	var phrases []string
 	for _, key := range slices.Sorted(maps.Keys(valuesByKey)) {
-		field, hasField := q.fieldOf(setupLetter, key)
+		field, hasField := cf.fieldForKey(setupLetter, key)
 		if !hasField {
 			return nil
 		}
@@ -103,24 +103,24 @@ func (f formField) valueLabel(value string) string {
 }
 
 // renderFinding shows a finding about a setup, with a button for its advice or else for the setting that it concerns.
-func (q *checkedForm) renderFinding(setupLetter, cssClass string, finding metrics.Finding) g.Node {
-	text := q.namedFields(setupLetter).rewordForPage(finding.Text, finding.Advice)
+func (cf *checkedForm) renderFinding(setupLetter, cssClass string, finding metrics.Finding) g.Node {
+	text := cf.namedFields(setupLetter).rewordForPage(finding.Text, finding.Advice)
 	advised := cmp.Or(finding.Advice, advice.Advice{Key: finding.Setting})
-	return h.P(h.Class(cssClass), g.Text(text+" "), q.adviceButton(setupLetter, advised))
+	return h.P(h.Class(cssClass), g.Text(text+" "), cf.adviceButton(setupLetter, advised))
 }
 
 // renderCautions shows the findings that are more than notes.
-func (q *checkedForm) renderCautions(setupLetter string, findings metrics.Findings) g.Node {
+func (cf *checkedForm) renderCautions(setupLetter string, findings metrics.Findings) g.Node {
 	return g.Map(findings, func(f metrics.Finding) g.Node {
-		return g.If(f.Weight != metrics.Note, q.renderFinding(setupLetter, "caution", f))
+		return g.If(f.Weight != metrics.Note, cf.renderFinding(setupLetter, "caution", f))
 	})
 }
 
 // renderCommandError shows why the command of a setup gave no result, and marks the fields at fault.
-func (q *checkedForm) renderCommandError(setupLetter string, cmdErr *commandError) (nodes g.Group) {
+func (cf *checkedForm) renderCommandError(setupLetter string, cmdErr *commandError) (nodes g.Group) {
 	for _, p := range cmdErr.Problems {
 		p.Text = cmp.Or(p.Text, cmdErr.Message)
-		nodes = append(nodes, q.renderProblem(setupLetter, p))
+		nodes = append(nodes, cf.renderProblem(setupLetter, p))
 	}
 
 	if cmdErr.Size != nil {
@@ -130,31 +130,31 @@ func (q *checkedForm) renderCommandError(setupLetter string, cmdErr *commandErro
 }
 
 // renderProblem shows one problem of a setup's command, with the button that follows its advice.
-func (q *checkedForm) renderProblem(setupLetter string, p study.Problem) g.Node {
-	field, hasField := q.fieldAtFault(setupLetter, p)
-	if p.Advice.Key == "" && p.Key == modelField.configKey && !q.usesFormModel(setupLetter) {
-		p.Text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
-		p.Advice.Key = p.Key // so that the model's buttons appear
+func (cf *checkedForm) renderProblem(setupLetter string, problem study.Problem) g.Node {
+	field, hasField := cf.fieldAtFault(setupLetter, problem)
+	if problem.Advice.Key == "" && problem.Key == modelField.configKey && !cf.usesFormModel(setupLetter) {
+		problem.Text = "The model of this server is not in the catalogue, and its config.json cannot be read here."
+		problem.Advice.Key = problem.Key // so that the model's buttons appear
 	}
 
 	// Replace the flags and keys in the text with the labels of their fields.
-	fields := q.namedFields(setupLetter)
+	fields := cf.namedFields(setupLetter)
 	switch {
-	case field.hasFlag(p.Flag):
-		fields[p.Flag] = field
-	case p.Key != "" && !hasField:
+	case field.hasFlag(problem.Flag):
+		fields[problem.Flag] = field
+	case problem.Key != "" && !hasField:
 		// The user wrote this key in a file, so keys stay as they are. The flag is only how the page passed it on.
 		fields.keepOnlyFlags()
-		p.Text = strings.TrimPrefix(p.Text, p.Flag+": ")
+		problem.Text = strings.TrimPrefix(problem.Text, problem.Flag+": ")
 	}
-	text := fields.rewordForPage(p.Text, p.Advice)
+	text := fields.rewordForPage(problem.Text, problem.Advice)
 
 	// Name the setting at fault, unless the text does so or there is advice. A leading key gets no capital.
-	subject := p.Key
+	subject := problem.Key
 	if hasField {
 		subject = field.quotedLabel()
 	}
-	if p.Advice.Key == "" && !strings.Contains(text, subject) {
+	if problem.Advice.Key == "" && !strings.Contains(text, subject) {
 		text = subject + ": " + text
 	}
 	if subject == "" || !strings.HasPrefix(text, subject) {
@@ -162,29 +162,29 @@ func (q *checkedForm) renderProblem(setupLetter string, p study.Problem) g.Node 
 	}
 
 	return g.Group{
-		h.P(h.Class("problem"), g.Text(text+" "), q.adviceButton(setupLetter, p.Advice)),
+		h.P(h.Class("problem"), g.Text(text+" "), cf.adviceButton(setupLetter, problem.Advice)),
 		g.If(hasField, invalidFieldMarker(field.name)),
 	}
 }
 
 // fieldAtFault returns the field that supplies the key or the flag of a problem, and whether there is one.
-func (q *checkedForm) fieldAtFault(setupLetter string, p study.Problem) (formField, bool) {
-	fields := slices.Concat([]formField{launchLineField.forSetup(setupLetter)}, q.fieldsOf(setupLetter))
+func (cf *checkedForm) fieldAtFault(setupLetter string, p study.Problem) (formField, bool) {
+	fields := slices.Concat([]formField{launchLineField.forSetup(setupLetter)}, cf.fieldsOf(setupLetter))
 	for _, field := range fields {
 		if field.setsKey(p.Key) || field.hasFlag(p.Flag) {
 			return field, true
 		}
 	}
-	return q.loadField(), p.Flag == "--vary" // the flag with which the page passes the load
+	return cf.loadField(), p.Flag == "--vary" // the flag with which the page passes the load
 }
 
 // lacksGPU reports whether a setup has no result because none of its inputs names a GPU.
-func (q *checkedForm) lacksGPU(setupLetter string, cmdErr *commandError) bool {
-	if cmdErr == nil || q.get(gpuField.forSetup(setupLetter)) != "" {
+func (cf *checkedForm) lacksGPU(setupLetter string, cmdErr *commandError) bool {
+	if cmdErr == nil || cf.get(gpuField.forSetup(setupLetter)) != "" {
 		return false
 	}
 	return slices.ContainsFunc(cmdErr.Problems, func(p study.Problem) bool {
-		field, _ := q.fieldAtFault(setupLetter, p)
+		field, _ := cf.fieldAtFault(setupLetter, p)
 		return field.configKey == gpuField.configKey
 	})
 }

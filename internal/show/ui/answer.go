@@ -97,8 +97,8 @@ type setupResult struct {
 }
 
 // trialAtUserLoad returns the last trial at the user's load, which is the longest, or nil.
-func (u *setupResult) trialAtUserLoad() *study.Point {
-	for _, p := range slices.Backward(u.points) {
+func (r *setupResult) trialAtUserLoad() *study.Point {
+	for _, p := range slices.Backward(r.points) {
 		if p.Purpose == study.Given && !p.Slower {
 			return &p
 		}
@@ -106,22 +106,22 @@ func (u *setupResult) trialAtUserLoad() *study.Point {
 	return nil
 }
 
-func (u *setupResult) hasEnded() bool { return u.sweep != nil || u.cmdErr != nil }
+func (r *setupResult) hasEnded() bool { return r.sweep != nil || r.cmdErr != nil }
 
 // meetsSLO reports whether the setup meets the SLO at the user's load, and no finding voids that.
-func (u *setupResult) meetsSLO() bool {
-	p := u.trialAtUserLoad()
-	return p != nil && p.Meets != nil && *p.Meets && u.voidFindings == nil
+func (r *setupResult) meetsSLO() bool {
+	p := r.trialAtUserLoad()
+	return p != nil && p.Meets != nil && *p.Meets && r.voidFindings == nil
 }
 
 // gpu returns the GPU of the field, or else of the setup's files, or "".
-func (u *setupResult) gpu(form *checkedForm) string {
-	gpu := form.get(gpuField.forSetup(u.letter))
-	for _, d := range u.deployments {
+func (r *setupResult) gpu(form *checkedForm) string {
+	gpu := form.get(gpuField.forSetup(r.letter))
+	for _, d := range r.deployments {
 		gpu = cmp.Or(gpu, d.GPU)
 	}
-	if u.cmdErr != nil && u.cmdErr.Shortage != nil {
-		gpu = cmp.Or(gpu, u.cmdErr.Shortage.GPU)
+	if r.cmdErr != nil && r.cmdErr.Shortage != nil {
+		gpu = cmp.Or(gpu, r.cmdErr.Shortage.GPU)
 	}
 	return gpu
 }
@@ -135,64 +135,64 @@ func costOf(gpus float64, usdPerHour *float64, job *study.Job) (usd, size float6
 }
 
 // cost is [costOf] for a setup that ran.
-func (u *setupResult) cost() (usd, size float64) {
-	p := u.trialAtUserLoad()
+func (r *setupResult) cost() (usd, size float64) {
+	p := r.trialAtUserLoad()
 	return costOf(*p.GPUs, p.USDPerHour, p.Job)
 }
 
 // applyEvent records a progress event of the setup's running command.
-func (u *setupResult) applyEvent(e study.Event) {
+func (r *setupResult) applyEvent(e study.Event) {
 	if e.Point != nil && e.Point.Load != nil {
-		u.points = append(u.points, *e.Point)
+		r.points = append(r.points, *e.Point)
 	}
 	if e.Knee != nil {
-		u.knee = e.Knee
+		r.knee = e.Knee
 	}
 	if e.Deployments != nil {
-		u.deployments = e.Deployments
-		u.findings = e.Findings
-		u.voidFindings = e.Findings.Of(metrics.Void)
+		r.deployments = e.Deployments
+		r.findings = e.Findings
+		r.voidFindings = e.Findings.Of(metrics.Void)
 	}
 }
 
 // finish records the final result or the error of the setup's command.
-func (u *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
+func (r *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 	if err != nil {
-		u.cmdErr = asCommandError(err)
+		r.cmdErr = asCommandError(err)
 		return
 	}
 
 	// The final result replaces all that the progress events have reported.
-	*u = setupResult{
-		letter:      u.letter,
-		autoLayout:  u.autoLayout,
-		repairs:     u.repairs,
+	*r = setupResult{
+		letter:      r.letter,
+		autoLayout:  r.autoLayout,
+		repairs:     r.repairs,
 		points:      sweep.Points,
 		deployments: sweep.Deployments,
 		sweep:       sweep,
 	}
-	if p := u.trialAtUserLoad(); p != nil {
-		u.findings = slices.Clone(p.Findings)
-		for i, f := range u.findings {
-			if u.contextTooShort(f.Advice.Key, f.Advice.Value) {
-				u.findings[i].Advice.Value = "" // its button then leads to the field
+	if p := r.trialAtUserLoad(); p != nil {
+		r.findings = slices.Clone(p.Findings)
+		for i, f := range r.findings {
+			if r.contextTooShort(f.Advice.Key, f.Advice.Value) {
+				r.findings[i].Advice.Value = "" // its button then leads to the field
 			}
 		}
-		u.voidFindings = u.findings.Of(metrics.Void)
+		r.voidFindings = r.findings.Of(metrics.Void)
 	}
 
 	if len(sweep.Knees) > 0 {
-		u.knee = &sweep.Knees[0]
+		r.knee = &sweep.Knees[0]
 	}
-	u.findings.Join(u.otherFindings(form)...)
+	r.findings.Join(r.otherFindings(form)...)
 }
 
 // contextTooShort reports whether a setting limits the context to less than the longest request.
-func (u *setupResult) contextTooShort(key, value string) bool {
+func (r *setupResult) contextTooShort(key, value string) bool {
 	return contextField.setsKey(key) &&
 		value != "" &&
-		u.sweep != nil &&
-		toNumber(value) < float64(u.sweep.LongestRequest)
+		r.sweep != nil &&
+		toNumber(value) < float64(r.sweep.LongestRequest)
 }
 
 // runSetup runs the command of a setup, and makes each change to the setup through update. If the servers hold the
@@ -271,12 +271,12 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 	// Compare the benchmarks with the first setup. One that differs because its requests queued is left out of the fit.
 	var fittable []upload
 	var loads []measuredLoad
-	for _, result := range form.filesBySlot[benchmarkFile] {
-		explained := s.explainFile(ctx, form, allSetupLetters[0], result)
+	for _, file := range form.filesBySlot[benchmarkFile] {
+		explained := s.explainFile(ctx, form, allSetupLetters[0], file)
 		panel = append(panel, explained.panel)
-		if result.kind == benchmarkFile && !explained.hasQueueing {
+		if file.kind == benchmarkFile && !explained.hasQueueing {
 			loads = append(loads, explained.loads...)
-			fittable = append(fittable, result)
+			fittable = append(fittable, file)
 		}
 		if explained.speedDiffers {
 			show(func() domUpdates { form.benchmarkDiffers = true; return resultUpdates(form, setups) })

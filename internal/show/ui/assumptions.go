@@ -28,11 +28,11 @@ func isAboutLoad(f metrics.Finding) bool {
 
 // otherFindings returns the findings of the whole sweep, and the cautions that only other loads than the user's have,
 // since those bear on the capacity.
-func (u *setupResult) otherFindings(form *checkedForm) (findings metrics.Findings) {
-	for _, f := range u.sweep.Findings {
-		trialFinding, trial := u.nearestTrialWith(f)
-		isShown := u.voidFindings.Has(f.Code) || u.findings.Of(metrics.Caution).Has(f.Code)
-		contradictsVerdict := f.Code == "long_prompts" && !u.meetsSLO() // it says that the fleet meets the SLO at a lower load
+func (r *setupResult) otherFindings(form *checkedForm) (findings metrics.Findings) {
+	for _, f := range r.sweep.Findings {
+		trialFinding, trial := r.nearestTrialWith(f)
+		isShown := r.voidFindings.Has(f.Code) || r.findings.Of(metrics.Caution).Has(f.Code)
+		contradictsVerdict := f.Code == "long_prompts" && !r.meetsSLO() // it says that the fleet meets the SLO at a lower load
 		if trial == nil {
 			findings.Join(f)
 		} else if f.Weight != metrics.Note && !isShown && !contradictsVerdict && trial.Load != nil {
@@ -44,13 +44,13 @@ func (u *setupResult) otherFindings(form *checkedForm) (findings metrics.Finding
 
 // nearestTrialWith returns the trial nearest to the capacity that has a finding of the same kind, and its finding, or
 // nil.
-func (u *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Finding, nearest *study.Point) {
-	capacity := optional.Or(cmp.Or(u.knee, &study.Knee{}).Meets, 0)
+func (r *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Finding, nearest *study.Point) {
+	capacity := optional.Or(cmp.Or(r.knee, &study.Knee{}).Meets, 0)
 	distance := func(p *study.Point) float64 {
 		return math.Abs(optional.Or(p.Load, 0) - capacity)
 	}
 
-	for _, p := range u.points {
+	for _, p := range r.points {
 		i := slices.IndexFunc(p.Findings, func(other metrics.Finding) bool {
 			return other.Code == f.Code && other.Setting == f.Setting
 		})
@@ -63,13 +63,13 @@ func (u *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Findi
 }
 
 // scenarios returns the other assumptions under which the capacity differs. Slower servers are one of them.
-func (u *setupResult) scenarios() []study.Dependence {
-	if u.sweep == nil || u.knee == nil || !u.wasSimulated() {
+func (r *setupResult) scenarios() []study.Dependence {
+	if r.sweep == nil || r.knee == nil || !r.wasSimulated() {
 		return nil
 	}
 
-	scenarios := lists.Filter(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
-	if k := u.knee.Slower; k != nil && u.knee.Meets != nil && k.Fails != nil {
+	scenarios := lists.Filter(r.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
+	if k := r.knee.Slower; k != nil && r.knee.Meets != nil && k.Fails != nil {
 		scenarios = append(scenarios, study.Dependence{
 			Condition: "if the servers are " + slowerLabel,
 			Harder:    true,
@@ -80,10 +80,10 @@ func (u *setupResult) scenarios() []study.Dependence {
 }
 
 // lowestCapacityText names the scenario with the lowest capacity, or is "" if none differs from the setup's.
-func (u *setupResult) lowestCapacityText() string {
+func (r *setupResult) lowestCapacityText() string {
 	load := func(d study.Dependence) float64 { return optional.Or(d.Load, 0) }
-	others := lists.Filter(u.scenarios(), func(d study.Dependence) bool {
-		return load(d) != optional.Or(u.knee.Meets, 0)
+	others := lists.Filter(r.scenarios(), func(d study.Dependence) bool {
+		return load(d) != optional.Or(r.knee.Meets, 0)
 	})
 	if others == nil {
 		return ""
@@ -96,10 +96,10 @@ func (u *setupResult) lowestCapacityText() string {
 }
 
 // renderVerdictCaveat names the scenarios that would change the verdict.
-func (u *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
-	meets := u.meetsSLO()
+func (r *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
+	meets := r.meetsSLO()
 	var conditions []string
-	for _, d := range u.scenarios() {
+	for _, d := range r.scenarios() {
 		suffices := optional.Or(d.Load, 0) >= form.userLoad()
 		wouldMiss := meets && d.Harder && !suffices
 		wouldMeet := !meets && !d.Harder && suffices
@@ -117,50 +117,50 @@ func (u *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
 }
 
 // renderCautions shows what may change the decision, and so stays in view.
-func (u *setupResult) renderCautions(form *checkedForm) g.Node {
-	nodes := g.Map(u.repairs, func(r study.Repair) g.Node {
-		f, _ := setupField(r.Key)
+func (r *setupResult) renderCautions(form *checkedForm) g.Node {
+	nodes := g.Map(r.repairs, func(repair study.Repair) g.Node {
+		f, _ := setupField(repair.Key)
 		return h.P(h.Class("caution"),
 			g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",
-				f.label, human.Count(float64(r.Value))))
+				f.label, human.Count(float64(repair.Value))))
 	})
-	if u.sweep != nil && u.sweep.NotRead != nil {
-		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(u.sweep.NotRead, ", ")+"."))
+	if r.sweep != nil && r.sweep.NotRead != nil {
+		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(r.sweep.NotRead, ", ")+"."))
 	}
 
 	// If the server would not start, renderStartFailure shows the void findings, and those about load mean nothing.
-	shown := u.findings
-	if u.failsToStart() {
+	shown := r.findings
+	if r.failsToStart() {
 		shown = lists.Filter(shown, func(f metrics.Finding) bool {
-			return !isAboutLoad(f) && !slices.Contains(u.voidFindings, f)
+			return !isAboutLoad(f) && !slices.Contains(r.voidFindings, f)
 		})
 	}
-	return g.Group{nodes, form.renderCautions(u.letter, shown)}
+	return g.Group{nodes, form.renderCautions(r.letter, shown)}
 }
 
 // renderAssumptions returns the collapsed section with a card's scenarios and notes.
-func (u *setupResult) renderAssumptions(form *checkedForm) g.Node {
-	if !u.wasSimulated() {
+func (r *setupResult) renderAssumptions(form *checkedForm) g.Node {
+	if !r.wasSimulated() {
 		return nil
 	}
 
 	var nodes g.Group
-	for _, d := range u.scenarios() {
+	for _, d := range r.scenarios() {
 		nodes = append(nodes, h.P(
 			g.Textf("The capacity is %s %s. ", form.loadText(optional.Or(d.Load, 0)), d.Condition),
-			form.settingsButton(u.letter, d.Settings),
+			form.settingsButton(r.letter, d.Settings),
 		))
 	}
 
 	// For an overloaded setup, the hint "near capacity" would contradict the verdict.
-	p := u.trialAtUserLoad()
-	isOverloaded := !u.meetsSLO() && p.Expected != nil && p.Expected.NearCapacity
+	p := r.trialAtUserLoad()
+	isOverloaded := !r.meetsSLO() && p.Expected != nil && p.Expected.NearCapacity
 	nodes = append(nodes,
 		g.If(!isOverloaded && !form.isBatch(), hint(page.RangeOf(p.Expected))))
 
-	for _, f := range u.findings.Of(metrics.Note) {
-		nodes = append(nodes, form.renderFinding(u.letter, "hint", f))
-		if canFit := u.letter == allSetupLetters[0] &&
+	for _, f := range r.findings.Of(metrics.Note) {
+		nodes = append(nodes, form.renderFinding(r.letter, "hint", f))
+		if canFit := r.letter == allSetupLetters[0] &&
 			form.filesBySlot[fittedFile] == nil &&
 			form.filesBySlot[benchmarkFile] == nil; canFit &&
 			f.Code == "unmeasured" {
@@ -172,8 +172,8 @@ func (u *setupResult) renderAssumptions(form *checkedForm) g.Node {
 		nodes = append(nodes, hint("The traffic is rebuilt from the server’s counters, assuming that setup "+
 			strings.ToUpper(form.rebuiltTraffic.sourceSetup)+" is that server."))
 	}
-	if u.sweep != nil && u.sweep.Trace != "" {
-		nodes = append(nodes, hint("The log: "+u.sweep.Trace+"."))
+	if r.sweep != nil && r.sweep.Trace != "" {
+		nodes = append(nodes, hint("The log: "+r.sweep.Trace+"."))
 	}
 	return h.Details(h.Class("assumed"), h.Summary(g.Text("Assumptions")), nodes)
 }

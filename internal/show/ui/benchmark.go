@@ -55,23 +55,23 @@ func (l measuredLoad) trafficValues(loadKind string) formValues {
 }
 
 // renderLoadTable shows the metrics of a load, and offers its traffic unless a log is the traffic.
-func (q *checkedForm) renderLoadTable(l measuredLoad) g.Node {
+func (cf *checkedForm) renderLoadTable(load measuredLoad) g.Node {
 	t := page.Table{Head: page.Cells("", "measured", "expected", "usual range", "")}
-	add := func(name string, e *metricComparison, format func(float64) string) {
-		if e != nil {
-			t.Add(page.Cells(name, format(e.Measured), format(e.Expected),
-				format(e.Low)+" to "+format(e.High), e.Position)...)
+	add := func(name string, metric *metricComparison, format func(float64) string) {
+		if metric != nil {
+			t.Add(page.Cells(name, format(metric.Measured), format(metric.Expected),
+				format(metric.Low)+" to "+format(metric.High), metric.Position)...)
 		}
 	}
 
-	add("TTFT", l.TTFT, human.Duration)
-	add("TPOT", l.TPOT, human.Duration)
-	add("E2E", l.E2E, human.Duration)
-	add("output tokens/s", l.Throughput, human.Number)
+	add("TTFT", load.TTFT, human.Duration)
+	add("TPOT", load.TPOT, human.Duration)
+	add("E2E", load.E2E, human.Duration)
+	add("output tokens/s", load.Throughput, human.Number)
 	return g.Group{
 		page.HTMLTable(t),
-		g.If(l.Traffic != nil && !q.hasLog(),
-			h.P(setFieldsButton("Use its traffic", url.Values(l.trafficValues(q.loadKind()))))),
+		g.If(load.Traffic != nil && !cf.hasLog(),
+			h.P(setFieldsButton("Use its traffic", url.Values(load.trafficValues(cf.loadKind()))))),
 	}
 }
 
@@ -153,9 +153,9 @@ func (s *Server) explainFile(
 }
 
 // isContradicted reports whether a benchmark contradicts the speed at which a setup is simulated.
-func (q *checkedForm) isContradicted(setupLetter string) bool {
-	fixedByFit := q.usesFit(setupLetter) && !q.filesBySlot[fittedFile][0].missesTTFT
-	return q.benchmarkDiffers && setupLetter == allSetupLetters[0] && !fixedByFit
+func (cf *checkedForm) isContradicted(setupLetter string) bool {
+	fixedByFit := cf.usesFit(setupLetter) && !cf.filesBySlot[fittedFile][0].missesTTFT
+	return cf.benchmarkDiffers && setupLetter == allSetupLetters[0] && !fixedByFit
 }
 
 // startupRemedy is a change with which a server would start.
@@ -171,12 +171,12 @@ func (r startupRemedy) valuesByKey() map[string]string {
 }
 
 // comparisonBasis says with what a command has compared a file, and what the cards take from that file.
-func (q *checkedForm) comparisonBasis(setupLetter string, file upload, server string) string {
+func (cf *checkedForm) comparisonBasis(setupLetter string, file upload, server string) string {
 	text := "The expected figures are for " + cmp.Or(server, "such a server") + ", before any fit"
 	switch file.kind {
 	case engineLog:
 		return text + ". The setup takes its settings from " +
-			serverDescriptions(q.filesBySlot[serverSlot.forSetup(setupLetter).name])[0].name + ", but not its speed."
+			serverDescriptions(cf.filesBySlot[serverSlot.forSetup(setupLetter).name])[0].name + ", but not its speed."
 	case logExcerpt:
 		return text + ". The log lacks its start-up lines, so give setup A the settings of the server that wrote it."
 	}
@@ -185,10 +185,10 @@ func (q *checkedForm) comparisonBasis(setupLetter string, file upload, server st
 
 // useAsTrafficButton returns the button that makes an engine's log the traffic, with the others beside it, if it counts
 // requests.
-func (q *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node {
+func (cf *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node {
 	var ids []string
 	for _, file := range slices.Concat(
-		q.filesBySlot[serverSlot.forSetup(setupLetter).name], q.filesBySlot[benchmarkFile]) {
+		cf.filesBySlot[serverSlot.forSetup(setupLetter).name], cf.filesBySlot[benchmarkFile]) {
 		if file.hasRequests {
 			ids = append(ids, filepath.Base(file.path))
 		}
@@ -198,7 +198,7 @@ func (q *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node 
 	if len(ids) > 1 {
 		text = "Use the traffic of " + human.Plural(len(ids), "log")
 	}
-	return g.If(log.hasRequests && !q.hasLog(), setFieldsButton(text, url.Values{
+	return g.If(log.hasRequests && !cf.hasLog(), setFieldsButton(text, url.Values{
 		logSlot.name:       {strings.Join(ids, ",")},
 		loadKindField.name: {byScale},
 	}))

@@ -17,73 +17,73 @@ import (
 )
 
 // wasSimulated reports whether the setup was simulated at the user's load, on servers that would start.
-func (u *setupResult) wasSimulated() bool {
-	p := u.trialAtUserLoad()
+func (r *setupResult) wasSimulated() bool {
+	p := r.trialAtUserLoad()
 	return p != nil &&
 		p.Status != study.Refused &&
 		p.Reason != study.WouldNotStart &&
 		p.GPUs != nil &&
-		u.deployments != nil
+		r.deployments != nil
 }
 
-func (u *setupResult) failsToStart() bool {
-	p := u.trialAtUserLoad()
+func (r *setupResult) failsToStart() bool {
+	p := r.trialAtUserLoad()
 	return p != nil && p.Reason == study.WouldNotStart
 }
 
 // lacksVerdict reports whether a setup that ran has no verdict.
-func (u *setupResult) lacksVerdict() bool {
-	meets := u.trialAtUserLoad().Meets
-	return meets == nil || (*meets && u.voidFindings != nil)
+func (r *setupResult) lacksVerdict() bool {
+	meets := r.trialAtUserLoad().Meets
+	return meets == nil || (*meets && r.voidFindings != nil)
 }
 
 // cannotSimulateLoad reports whether the user's load could not be simulated, although others could.
-func (u *setupResult) cannotSimulateLoad() bool {
-	p := u.trialAtUserLoad()
-	return p != nil && p.Status == study.Refused && u.knee != nil && u.knee.Meets != nil
+func (r *setupResult) cannotSimulateLoad() bool {
+	p := r.trialAtUserLoad()
+	return p != nil && p.Status == study.Refused && r.knee != nil && r.knee.Meets != nil
 }
 
 // render returns the part of a card below its controls.
-func (u *setupResult) render(form *checkedForm) g.Node {
+func (r *setupResult) render(form *checkedForm) g.Node {
 	return g.Group{
-		u.renderOutcome(form),
-		u.renderCautions(form),
-		u.renderMemory(form),
-		u.renderAssumptions(form),
+		r.renderOutcome(form),
+		r.renderCautions(form),
+		r.renderMemory(form),
+		r.renderAssumptions(form),
 	}
 }
 
 // renderOutcome shows the verdict with its metrics, or the reason why there is none.
-func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
-	trial := u.trialAtUserLoad()
+func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
+	trial := r.trialAtUserLoad()
 	switch {
-	case u.cmdErr != nil && u.cmdErr.Shortage != nil:
-		return u.renderShortage(form, u.cmdErr.Shortage)
-	case form.lacksGPU(u.letter, u.cmdErr):
-		return g.Group{renderVerdict(styleUnknown, "No verdict"), form.renderCommandError(u.letter, u.cmdErr)}
-	case u.cmdErr != nil && !u.wasSimulated():
-		return g.Group{renderVerdict(styleBad, "Cannot run"), form.renderCommandError(u.letter, u.cmdErr)}
+	case r.cmdErr != nil && r.cmdErr.Shortage != nil:
+		return r.renderShortage(form, r.cmdErr.Shortage)
+	case form.lacksGPU(r.letter, r.cmdErr):
+		return g.Group{renderVerdict(styleUnknown, "No verdict"), form.renderCommandError(r.letter, r.cmdErr)}
+	case r.cmdErr != nil && !r.wasSimulated():
+		return g.Group{renderVerdict(styleBad, "Cannot run"), form.renderCommandError(r.letter, r.cmdErr)}
 	case trial == nil:
 		return renderVerdict(styleUnknown, "No verdict")
-	case u.failsToStart():
-		return u.renderStartFailure(form)
-	case u.cannotSimulateLoad():
+	case r.failsToStart():
+		return r.renderStartFailure(form)
+	case r.cannotSimulateLoad():
 		return g.Group{
 			renderVerdict(styleUnknown, "No verdict"),
-			h.Div(h.Class("figures"), u.capacityTile(form)),
-			form.renderRefusedTrial(u.letter, trial),
+			h.Div(h.Class("figures"), r.capacityTile(form)),
+			form.renderRefusedTrial(r.letter, trial),
 			invalidFieldMarker(form.loadField().name),
 		}
-	case !u.wasSimulated():
-		return g.Group{renderVerdict(styleBad, "Cannot run"), form.renderRefusedTrial(u.letter, trial)}
+	case !r.wasSimulated():
+		return g.Group{renderVerdict(styleBad, "Cannot run"), form.renderRefusedTrial(r.letter, trial)}
 	case form.isBatch() && trial.Job != nil:
-		return u.renderBatch(form, trial)
+		return r.renderBatch(form, trial)
 	}
 
 	style, text := styleBad, "Misses the SLO"
-	if u.lacksVerdict() || form.isContradicted(u.letter) {
+	if r.lacksVerdict() || form.isContradicted(r.letter) {
 		style, text = styleUnknown, "No verdict"
-	} else if u.meetsSLO() {
+	} else if r.meetsSLO() {
 		style, text = styleGood, "Meets the SLO"
 	}
 
@@ -91,7 +91,7 @@ func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 		renderVerdict(style, text, h.Span(g.Text(trial.Percentile+":")),
 			renderLatency(trial, "TTFT", trial.TTFTMs, form.get(ttftField)),
 			renderLatency(trial, "TPOT", trial.TPOTMs, form.get(tpotField))),
-		h.Div(h.Class("figures"), u.capacityTile(form), costTile(trial)), u.renderThroughput(*trial, style == styleBad),
+		h.Div(h.Class("figures"), r.capacityTile(form), costTile(trial)), r.renderThroughput(*trial, style == styleBad),
 		g.Iff(style == styleBad && trial.Attainment != nil, func() g.Node {
 			if trial.Overloaded {
 				return paragraph("Your load overloads this setup, so its queue keeps growing.")
@@ -99,14 +99,14 @@ func (u *setupResult) renderOutcome(form *checkedForm) g.Node {
 			return paragraph(
 				"At your load, " + human.Attainment(*trial.Attainment) + " of the requests are fast enough.")
 		}),
-		g.Iff(u.cmdErr != nil, func() g.Node { return form.renderCommandError(u.letter, u.cmdErr) }),
-		g.If(style != styleUnknown, u.renderVerdictCaveat(form)), h.Div(h.Class("actions"), u.moreGPUsButton()),
+		g.Iff(r.cmdErr != nil, func() g.Node { return form.renderCommandError(r.letter, r.cmdErr) }),
+		g.If(style != styleUnknown, r.renderVerdictCaveat(form)), h.Div(h.Class("actions"), r.moreGPUsButton()),
 	}
 }
 
 // renderThroughput gives the rate and the price of output tokens at the user's load, and at the capacity. A load that
 // misses the SLO has no price.
-func (u *setupResult) renderThroughput(atUserLoad study.Point, missesSLO bool) g.Node {
+func (r *setupResult) renderThroughput(atUserLoad study.Point, missesSLO bool) g.Node {
 	line := func(where string, p *study.Point) g.Node {
 		return h.P(h.Span(g.Text(where+": ")),
 			g.Text(human.Join(" at ", throughputText(p), tokenPriceText(p))))
@@ -116,7 +116,7 @@ func (u *setupResult) renderThroughput(atUserLoad study.Point, missesSLO bool) g
 		atUserLoad.USDPerMillion = nil
 	}
 	lines := g.Group{line("At your load", &atUserLoad)}
-	switch k := u.knee; {
+	switch k := r.knee; {
 	case k == nil || k.At == nil:
 	case k.Fails == nil:
 		lines = append(lines, line("At the highest load tried", k.At))
@@ -141,87 +141,87 @@ func tokenPriceText(p *study.Point) string {
 }
 
 // renderBatch says when the setup ends the job, and what that costs.
-func (u *setupResult) renderBatch(form *checkedForm, p *study.Point) g.Node {
-	mark := renderVerdict(styleBad, "Does not "+form.goalText())
-	if u.lacksVerdict() || form.isContradicted(u.letter) {
-		mark = renderVerdict(styleUnknown, "No verdict")
-	} else if u.meetsSLO() {
-		mark = renderVerdict(styleGood, "Can "+form.goalText())
+func (r *setupResult) renderBatch(form *checkedForm, trial *study.Point) g.Node {
+	verdict := renderVerdict(styleBad, "Does not "+form.goalText())
+	if r.lacksVerdict() || form.isContradicted(r.letter) {
+		verdict = renderVerdict(styleUnknown, "No verdict")
+	} else if r.meetsSLO() {
+		verdict = renderVerdict(styleGood, "Can "+form.goalText())
 	}
 
-	end := study.EndRange(p.Job.EndMs, p.Expected)
-	hours := human.Short(p.Job.GPUHours)
+	endRange := study.EndRange(trial.Job.EndMs, trial.Expected)
+	hours := human.Short(trial.Job.GPUHours)
 	price := tile("cost", "Cost", hours, "GPU-hours", "no price entered")
-	if p.Job.USD != nil {
-		price = tile("cost", "Cost", page.Dollars(*p.Job.USD), "in all", tokenPriceText(p)+" output tokens")
+	if trial.Job.USD != nil {
+		price = tile("cost", "Cost", page.Dollars(*trial.Job.USD), "in all", tokenPriceText(trial)+" output tokens")
 	}
 	duration := tile(
 		"duration",
 		"Duration",
-		human.Duration(p.Job.EndMs),
-		"on "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"),
-		throughputText(p),
+		human.Duration(trial.Job.EndMs),
+		"on "+formatExact(*trial.GPUs)+" "+page.Plural(*trial.GPUs, "GPU"),
+		throughputText(trial),
 	)
 
 	return g.Group{
-		mark,
+		verdict,
 		h.Div(h.Class("figures"), duration, price),
-		h.Div(h.Class("actions"), u.moreGPUsButton()),
-		g.If(end != "", hint("On real servers, expect it to end after "+end+".")),
+		h.Div(h.Class("actions"), r.moreGPUsButton()),
+		g.If(endRange != "", hint("On real servers, expect it to end after "+endRange+".")),
 	}
 }
 
 // shorterContext returns the context with which the servers would start, if that holds the longest request, or else 0.
-func (u *setupResult) shorterContext() int {
-	if len(u.deployments) != 1 ||
-		u.contextTooShort(contextField.configKey, strconv.Itoa(u.deployments[0].ContextThatFits)) {
+func (r *setupResult) shorterContext() int {
+	if len(r.deployments) != 1 ||
+		r.contextTooShort(contextField.configKey, strconv.Itoa(r.deployments[0].ContextThatFits)) {
 		return 0
 	}
-	return u.deployments[0].ContextThatFits
+	return r.deployments[0].ContextThatFits
 }
 
 // moreGPUsButton offers the smallest layout that holds the requests, if the setup's does not.
-func (u *setupResult) moreGPUsButton() g.Node {
-	return g.Iff(u.sweep != nil && u.sweep.Layout != nil, func() g.Node {
-		return u.layoutButton(u.sweep.Layout)
+func (r *setupResult) moreGPUsButton() g.Node {
+	return g.Iff(r.sweep != nil && r.sweep.Layout != nil, func() g.Node {
+		return r.layoutButton(r.sweep.Layout)
 	})
 }
 
 // renderStartFailure gives the engine's reasons, and offers the context or the layout with which it would start.
-func (u *setupResult) renderStartFailure(form *checkedForm) g.Node {
-	offer := u.moreGPUsButton()
-	if tokens := u.shorterContext(); tokens > 0 {
+func (r *setupResult) renderStartFailure(form *checkedForm) g.Node {
+	offer := r.moreGPUsButton()
+	if tokens := r.shorterContext(); tokens > 0 {
 		offer = g.Group{
 			offer,
 			setFieldsButton("Limit the context to "+human.Counted(tokens, "token"), url.Values{
-				contextField.forSetup(u.letter).name: {strconv.Itoa(tokens)},
+				contextField.forSetup(r.letter).name: {strconv.Itoa(tokens)},
 			}),
 		}
-		if u.deployments[0].MemoryShare > 0 {
+		if r.deployments[0].MemoryShare > 0 {
 			offer = g.Group{
 				offer,
 				hint("The size of the KV cache is an estimate, so this limit leaves 1 GB free. If you have the server’s log, enter its “" +
 					cacheSizeField.label + "” under “More settings”."),
 			}
 		}
-	} else if len(u.deployments) == 1 && u.deployments[0].ContextThatFits > 0 {
+	} else if len(r.deployments) == 1 && r.deployments[0].ContextThatFits > 0 {
 		offer = g.Group{offer, hint("A context that fits would be shorter than your longest requests.")}
 	}
 
-	if context := form.get(contextField.forSetup(u.letter)); u.findings.Has("beyond_context") && context != "" {
+	if context := form.get(contextField.forSetup(r.letter)); r.findings.Has("beyond_context") && context != "" {
 		offer = g.Group{
 			offer,
 			setFieldsButton("The server scales RoPE to this context", url.Values{
-				ropeField.forSetup(u.letter).name: {context},
+				ropeField.forSetup(r.letter).name: {context},
 			}),
 		}
 	}
 
-	reasons := g.Map(u.voidFindings, func(f metrics.Finding) g.Node {
+	reasons := g.Map(r.voidFindings, func(f metrics.Finding) g.Node {
 		if offer != nil && contextField.setsKey(f.Advice.Key) && f.Advice.Value == "" {
 			f.Advice.Key = "" // the offer already has a button with a value
 		}
-		return form.renderFinding(u.letter, "problem", f)
+		return form.renderFinding(r.letter, "problem", f)
 	})
 	return g.Group{renderVerdict(styleBad, "Would not start"), reasons, h.Div(h.Class("actions"), offer)}
 }
@@ -250,22 +250,22 @@ func tile(class, name, value, unit, remark string) g.Node {
 	)
 }
 
-func (u *setupResult) capacityTile(form *checkedForm) g.Node {
+func (r *setupResult) capacityTile(form *checkedForm) g.Node {
 	const name = "Capacity"
-	switch k := u.knee; {
-	case k == nil && !u.hasEnded():
+	switch k := r.knee; {
+	case k == nil && !r.hasEnded():
 		return tile("capacity pending", name, "…", "", "searching")
 	case k == nil || (k.Meets == nil && k.Fails == nil):
 		return tile("capacity", name, human.Missing, "", "not found")
 	case k.Meets == nil:
-		return tile("capacity", name, "none", "", cmp.Or(u.lowestCapacityText(),
+		return tile("capacity", name, "none", "", cmp.Or(r.lowestCapacityText(),
 			"no load that was tried meets the SLO"))
 	case k.Fails == nil:
 		return tile("capacity", name, "≥\u00a0"+formatExact(*k.Meets),
-			form.loadUnitFor(*k.Meets), u.lowestCapacityText())
+			form.loadUnitFor(*k.Meets), r.lowestCapacityText())
 	default:
 		return tile("capacity", name, formatExact(*k.Meets),
-			form.loadUnitFor(*k.Meets), u.lowestCapacityText())
+			form.loadUnitFor(*k.Meets), r.lowestCapacityText())
 	}
 }
 
@@ -283,46 +283,46 @@ func costTile(p *study.Point) g.Node {
 }
 
 // renderMemory shows the memory of each pool, and tells the script what the empty fields stand for.
-func (u *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
-	if u.autoLayout != nil {
-		nodes = append(nodes, hint(u.autoLayout.Layout+" is the smallest layout that holds your requests."))
+func (r *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
+	if r.autoLayout != nil {
+		nodes = append(nodes, hint(r.autoLayout.Layout+" is the smallest layout that holds your requests."))
 	}
 
-	for _, d := range u.deployments {
-		if form.describesServer(u.letter) || form.hasCorrection() || len(u.deployments) > 1 {
+	for _, d := range r.deployments {
+		if form.describesServer(r.letter) || form.hasCorrection() || len(r.deployments) > 1 {
 			nodes = append(nodes, hint("Simulated as "+
 				human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.",
 					d.Instances, d.Model, d.Layout, d.Rules))))
 		}
 		if d.Memory != nil {
 			memory := page.PoolMemory(d)
-			if u.failsToStart() { // its mean request would leave out the rejected ones
+			if r.failsToStart() { // its mean request would leave out the rejected ones
 				memory.Remark = ""
 			} else if d.Holds != nil && d.Instances > 1 {
 				memory.Remark += fmt.Sprintf(" across %d replicas", d.Instances)
 			}
-			memory.Colour = u.colourIndex()
+			memory.Colour = r.colourIndex()
 			nodes = append(nodes, memory.Bar())
 		}
 	}
 
 	// The script shows the values in use in the card's empty fields, which can describe only a single pool.
-	if len(u.deployments) != 1 {
+	if len(r.deployments) != 1 {
 		return nodes
 	}
-	d := u.deployments[0]
+	pool := r.deployments[0]
 	used := url.Values{
-		gpuField.name: {d.GPU}, engineField.name: {d.Engine}, weightsField.name: {d.Weights},
-		routerField.name: {d.Router}, versionField.name: {d.Rules}, cacheDtypeField.name: {d.KVCacheDtype},
+		gpuField.name: {pool.GPU}, engineField.name: {pool.Engine}, weightsField.name: {pool.Weights},
+		routerField.name: {pool.Router}, versionField.name: {pool.Rules}, cacheDtypeField.name: {pool.KVCacheDtype},
 	}
-	if d.MemoryShare > 0 {
-		used.Set(memoryField.name, formatExact(d.MemoryShare))
+	if pool.MemoryShare > 0 {
+		used.Set(memoryField.name, formatExact(pool.MemoryShare))
 	}
 
 	for name, n := range map[string]int{
-		tpField.name: d.TensorParallel, instancesField.name: d.Instances,
-		dpField.name: d.DataParallel, epField.name: d.ExpertParallel, ppField.name: d.PipelineParallel,
-		contextField.name: d.MaxModelLen, seqsField.name: d.MaxNumSeqs, tokenBudgetField.name: d.TokenBudget,
+		tpField.name: pool.TensorParallel, instancesField.name: pool.Instances,
+		dpField.name: pool.DataParallel, epField.name: pool.ExpertParallel, ppField.name: pool.PipelineParallel,
+		contextField.name: pool.MaxModelLen, seqsField.name: pool.MaxNumSeqs, tokenBudgetField.name: pool.TokenBudget,
 	} {
 		if n > 0 {
 			used.Set(name, strconv.Itoa(n))
@@ -332,21 +332,21 @@ func (u *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 }
 
 // layoutButton returns the button that gives the setup a layout.
-func (u *setupResult) layoutButton(layout *study.Instance) g.Node {
+func (r *setupResult) layoutButton(layout *study.Instance) g.Node {
 	changes := url.Values{}
 	for key, n := range layout.Settings {
 		if f, ok := setupField(key); ok {
-			changes.Set(f.forSetup(u.letter).name, strconv.Itoa(n))
+			changes.Set(f.forSetup(r.letter).name, strconv.Itoa(n))
 		}
 	}
 	return setFieldsButton(human.Join(" as ", "Use "+human.Plural(layout.GPUs, "GPU"), layout.Layout), changes)
 }
 
 // renderShortage says by how much the model is too large, and offers each change with which the server starts.
-func (u *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage) g.Node {
+func (r *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage) g.Node {
 	var offers g.Group
 	if shortage.Layout != nil {
-		offers = append(offers, u.layoutButton(shortage.Layout))
+		offers = append(offers, r.layoutButton(shortage.Layout))
 	}
 	for _, change := range shortage.Starts {
 		f, ok := setupField(change.Key)
@@ -361,7 +361,7 @@ func (u *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage
 			weightsField.name: "Use " + value + " weights",
 		}[f.name]
 		offers = append(offers, setFieldsButton(cmp.Or(text, "Set “"+f.label+"” to "+value), url.Values{
-			f.forSetup(u.letter).name: {value},
+			f.forSetup(r.letter).name: {value},
 		}))
 	}
 
@@ -370,7 +370,7 @@ func (u *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage
 	return g.Group{
 		renderVerdict(styleBad, "Does not fit"),
 		h.P(g.Textf("%s needs %s on each GPU, and may use %s.",
-			form.modelDisplayName(u.letter, shortage.Model),
+			form.modelDisplayName(r.letter, shortage.Model),
 			formatGB(shortage.Needs),
 			formatGB(shortage.Memory.Usable))),
 		memory.Bar(),

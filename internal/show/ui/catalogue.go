@@ -25,7 +25,7 @@ type catalogueModel struct {
 	study.ModelFacts
 }
 
-func (c *catalogue) load(ctx context.Context, p *executor) error {
+func (c *catalogue) load(ctx context.Context, executor *executor) error {
 	var gpus []struct {
 		Name string
 		study.GPUFacts
@@ -36,7 +36,7 @@ func (c *catalogue) load(ctx context.Context, p *executor) error {
 	}
 
 	list := func(what string, v any) error {
-		return p.runJSON(ctx, command{args: []string{"catalog", what}}, v, nil)
+		return executor.runJSON(ctx, command{args: []string{"catalog", what}}, v, nil)
 	}
 	err := errors.Join(
 		list("models", &c.models),

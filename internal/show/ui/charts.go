@@ -52,20 +52,20 @@ type loadCharts struct {
 
 // renderCharts shows where each capacity ends, what the loads below it cost, and which latency is the cause.
 func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
-	c := loadCharts{checkedForm: form, setups: simulatedSetups(setups)}
-	if len(c.setups) == 0 || form.isBatch() {
+	charts := loadCharts{checkedForm: form, setups: simulatedSetups(setups)}
+	if len(charts.setups) == 0 || form.isBatch() {
 		return nil
 	}
 
-	c.loadAxis = page.Axis{
+	charts.loadAxis = page.Axis{
 		Label: form.loadUnit(),
-		Max:   loadAxisMax(c.setups, form.userLoad()),
+		Max:   loadAxisMax(charts.setups, form.userLoad()),
 	}
 	if form.loadKind() == byConcurrency || form.loadKind() == byUsers {
-		c.loadAxis.Unit = "count"
+		charts.loadAxis.Unit = "count"
 	}
-	if form.userLoad() > c.loadAxis.Max {
-		c.loadAxis.Label += "; your load of " + formatExact(form.userLoad()) + " lies far to the right"
+	if form.userLoad() > charts.loadAxis.Max {
+		charts.loadAxis.Label += "; your load of " + formatExact(form.userLoad()) + " lies far to the right"
 	}
 
 	note := "The curves even out the noise between runs."
@@ -77,15 +77,15 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 		return h.Span(h.Class("key"), sample, g.Text(text))
 	}
 	return h.Section(h.Class("panel"),
-		page.Toolbar(legend(setupChip(c.setups[0].letter), "capacity: the highest load that meets the SLO"),
+		page.Toolbar(legend(setupChip(charts.setups[0].letter), "capacity: the highest load that meets the SLO"),
 			legend(h.I(h.Class("dot")), "at your load"),
 			legend(h.I(h.Class("slower")), "servers "+slowerLabel+", and their capacity")),
 		h.Div(
 			h.Class("plots"),
-			c.attainmentChart(),
-			c.costChart(),
-			c.latencyChart("Time to first token", ttftMetric, ttftField),
-			c.latencyChart("Time per output token", tpotMetric, tpotField),
+			charts.attainmentChart(),
+			charts.costChart(),
+			charts.latencyChart("Time to first token", ttftMetric, ttftField),
+			charts.latencyChart("Time per output token", tpotMetric, tpotField),
 		),
 		hint(note))
 }
@@ -97,8 +97,8 @@ func renderChart(p page.Plot, slo string, notes ...g.Node) g.Node {
 }
 
 // plotAgainstLoad returns the plot of a metric, without its y axis, and the values at the user's load.
-func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (p page.Plot, atLoad []float64) {
-	p = page.Plot{
+func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (plot page.Plot, atLoad []float64) {
+	plot = page.Plot{
 		Key:   key,
 		Title: title,
 		Empty: "No request has this figure.",
@@ -108,7 +108,7 @@ func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (p pa
 	for _, slower := range []bool{true, false} {
 		for _, setup := range c.setups {
 			if s := setup.curve(metric, slower, c.userLoad()); s.Line != nil {
-				p.Series = append(p.Series, s)
+				plot.Series = append(plot.Series, s)
 			}
 		}
 	}
@@ -118,7 +118,7 @@ func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (p pa
 			atLoad = append(atLoad, *value)
 		}
 	}
-	return p, atLoad
+	return plot, atLoad
 }
 
 func (c loadCharts) attainmentChart() g.Node {

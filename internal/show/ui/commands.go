@@ -42,42 +42,42 @@ func (c command) withFiles(flag string, files ...upload) command {
 
 // serverCommand returns a command with the launch line or the files of a setup, and all that [checkedForm.withSetup]
 // adds.
-func (q *checkedForm) serverCommand(name, setupLetter string, fields ...formField) command {
-	c := command{args: []string{name}, launchLine: q.launchLine(setupLetter)}
-	for _, file := range serverDescriptions(q.filesBySlot[serverSlot.forSetup(setupLetter).name]) {
+func (cf *checkedForm) serverCommand(name, setupLetter string, fields ...formField) command {
+	cmd := command{args: []string{name}, launchLine: cf.launchLine(setupLetter)}
+	for _, file := range serverDescriptions(cf.filesBySlot[serverSlot.forSetup(setupLetter).name]) {
 		if file.kind == scriptFile {
-			c.launchLine = file.script
-			c.files = append(c.files, file)
+			cmd.launchLine = file.script
+			cmd.files = append(cmd.files, file)
 		} else {
-			c = c.withFiles("--deployment=", file)
+			cmd = cmd.withFiles("--deployment=", file)
 		}
 	}
 
 	// "-" makes the program read the launch line from standard input.
-	if c.launchLine != "" {
-		c = c.withArgs(launchLineField.formatArg("-"))
+	if cmd.launchLine != "" {
+		cmd = cmd.withArgs(launchLineField.formatArg("-"))
 	}
-	return q.withSetup(c, setupLetter, fields)
+	return cf.withSetup(cmd, setupLetter, fields)
 }
 
 // withSetup adds the model of a setup, its settings that no field holds, and some of its fields.
-func (q *checkedForm) withSetup(cmd command, setupLetter string, fields []formField) command {
-	if q.usesFormModel(setupLetter) && q.modelName != "" {
-		cmd = cmd.withArgs(modelField.formatArg(q.modelName))
-	} else if q.usesFormModel(setupLetter) {
-		cmd = cmd.withFiles("--model=", q.filesBySlot[modelFile]...)
+func (cf *checkedForm) withSetup(cmd command, setupLetter string, fields []formField) command {
+	if cf.usesFormModel(setupLetter) && cf.modelName != "" {
+		cmd = cmd.withArgs(modelField.formatArg(cf.modelName))
+	} else if cf.usesFormModel(setupLetter) {
+		cmd = cmd.withFiles("--model=", cf.filesBySlot[modelFile]...)
 	}
 
-	for _, file := range q.filesBySlot[settingsSlot.forSetup(setupLetter).name] {
+	for _, file := range cf.filesBySlot[settingsSlot.forSetup(setupLetter).name] {
 		cmd.files = append(slices.Clip(cmd.files), file)
 		for _, setting := range file.settings {
-			if q.needsRebuilding() && keys.Within(setting.Key, "trace") { // see [checkedForm.withRebuildArgs]
+			if cf.needsRebuilding() && keys.Within(setting.Key, "trace") { // see [checkedForm.withRebuildArgs]
 				continue
 			}
 
 			// A field overrides the file, unless it is empty, or cannot be empty and still has its first value.
-			f, hasField := q.fieldOf(setupLetter, setting.Key)
-			isUntouched := q.get(f) == "" || (f.required && q.get(f) == f.example)
+			f, hasField := cf.fieldForKey(setupLetter, setting.Key)
+			isUntouched := cf.get(f) == "" || (f.required && cf.get(f) == f.example)
 			if !hasField || isUntouched {
 				cmd = cmd.withArgs("--set=" + setting.Key + "=" + string(setting.Value))
 			}
@@ -86,81 +86,81 @@ func (q *checkedForm) withSetup(cmd command, setupLetter string, fields []formFi
 
 	for _, f := range fields {
 		// SGLang's token budget has another key, chunked_prefill_size.
-		if f.name == tokenBudgetField.name && q.engineBySetup[setupLetter] == "sglang" {
+		if f.name == tokenBudgetField.name && cf.engineBySetup[setupLetter] == "sglang" {
 			f.configKey = f.altConfigKey
 		}
-		cmd = cmd.withArgs(q.argsFor(f.forSetup(setupLetter))...)
+		cmd = cmd.withArgs(cf.argsFor(f.forSetup(setupLetter))...)
 	}
 	return cmd
 }
 
 // withRequests adds the logs, or the lengths of assumed requests.
-func (q *checkedForm) withRequests(c command) command {
-	if q.rebuiltTraffic != nil {
-		return c.withFiles("--trace=", q.rebuiltTraffic.file)
+func (cf *checkedForm) withRequests(cmd command) command {
+	if cf.rebuiltTraffic != nil {
+		return cmd.withFiles("--trace=", cf.rebuiltTraffic.file)
 	}
-	return c.withFiles("--trace=", q.filesBySlot[logFile]...).
-		withArgs(q.argsFor(q.requestFields()...)...)
+	return cmd.withFiles("--trace=", cf.filesBySlot[logFile]...).
+		withArgs(cf.argsFor(cf.requestFields()...)...)
 }
 
 // withTraffic adds all but the servers and the kind of load to a command.
-func (q *checkedForm) withTraffic(c command, setupLetter string) command {
-	c = q.withFit(c, setupLetter)
-	c = q.withRequests(c)
-	if q.isBatch() {
-		if hours := q.get(deadlineField); hours != "" {
-			c = c.withArgs("--slo=makespan<="+hours+"h", "--attain=100%")
+func (cf *checkedForm) withTraffic(cmd command, setupLetter string) command {
+	cmd = cf.withFit(cmd, setupLetter)
+	cmd = cf.withRequests(cmd)
+	if cf.isBatch() {
+		if hours := cf.get(deadlineField); hours != "" {
+			cmd = cmd.withArgs("--slo=makespan<="+hours+"h", "--attain=100%")
 		}
-		return c.withArgs(q.argsFor(q.loadField())...)
+		return cmd.withArgs(cf.argsFor(cf.loadField())...)
 	}
 
-	if q.loadKind() == byRate && q.get(burstsField) != "" {
-		c = c.withArgs("--arrival=gamma").withArgs(q.argsFor(burstsField)...)
+	if cf.loadKind() == byRate && cf.get(burstsField) != "" {
+		cmd = cmd.withArgs("--arrival=gamma").withArgs(cf.argsFor(burstsField)...)
 	}
 
 	var bounds []string
 	for _, f := range []formField{ttftField, tpotField} {
-		if ms := q.get(f); ms != "" {
+		if ms := cf.get(f); ms != "" {
 			bounds = append(bounds, f.name+"<="+ms+"ms")
 		}
 	}
-	return c.withArgs("--slo=" + strings.Join(bounds, ",")).withArgs(q.argsFor(attainField)...)
+	return cmd.withArgs("--slo=" + strings.Join(bounds, ",")).withArgs(cf.argsFor(attainField)...)
 }
 
 // sweepCommand returns the command for all metrics of a setup: the user's load, the highest one, and both on slower
 // servers. A batch has only one run.
-func (q *checkedForm) sweepCommand(setup *setupResult) command {
-	c := q.serverCommand("sweep", setup.letter, setupFields...)
+func (cf *checkedForm) sweepCommand(setup *setupResult) command {
+	cmd := cf.serverCommand("sweep", setup.letter, setupFields...)
 	for _, f := range layoutFields {
 		if setup.autoLayout != nil && setup.autoLayout.Settings[f.configKey] > 0 {
-			c = c.withArgs(f.formatArg(strconv.Itoa(setup.autoLayout.Settings[f.configKey])))
+			cmd = cmd.withArgs(f.formatArg(strconv.Itoa(setup.autoLayout.Settings[f.configKey])))
 		}
 	}
 	for _, r := range setup.repairs {
-		c = c.withArgs("--set=" + r.Key + "=" + strconv.Itoa(r.Value))
+		cmd = cmd.withArgs("--set=" + r.Key + "=" + strconv.Itoa(r.Value))
 	}
 
-	c = q.withTraffic(c, setup.letter)
-	if q.isBatch() {
-		return c.withArgs("--vary=arrival=burst")
+	cmd = cf.withTraffic(cmd, setup.letter)
+	if cf.isBatch() {
+		return cmd.withArgs("--vary=arrival=burst")
 	}
-	return c.withArgs(
-		"--vary="+q.loadKind()+"="+q.get(q.loadField())+",max",
+	return cmd.withArgs(
+		"--vary="+cf.loadKind()+"="+cf.get(cf.loadField())+",max",
 		"--model-error="+slowdownPercent+"%",
 	)
 }
 
 // recommendCommand returns the command that searches for a fleet which keeps some fields of a setup. It lacks the GPUs.
-func (q *checkedForm) recommendCommand(setupLetter string, fixedFields []formField) command {
-	c := q.withTraffic(q.serverCommand("recommend", setupLetter, fixedFields...), setupLetter)
-	if q.isBatch() {
-		return c.withArgs("--arrival=burst")
+func (cf *checkedForm) recommendCommand(setupLetter string, fixedFields []formField) command {
+	cmd := cf.withTraffic(cf.serverCommand("recommend", setupLetter, fixedFields...), setupLetter)
+	if cf.isBatch() {
+		return cmd.withArgs("--arrival=burst")
 	}
-	return c.withArgs("--" + q.loadKind() + "=" + q.get(q.loadField()))
+	return cmd.withArgs("--" + cf.loadKind() + "=" + cf.get(cf.loadField()))
 }
 
 // explainCommand returns the command that compares a benchmark or an engine's log with a setup.
-func (q *checkedForm) explainCommand(setupLetter string, file upload) command {
+func (cf *checkedForm) explainCommand(setupLetter string, file upload) command {
 	fields := withoutFields(setupFields, priceField)
 
 	// An engine's log describes its own server, so the setup's other fields are only changes to try.
@@ -168,35 +168,35 @@ func (q *checkedForm) explainCommand(setupLetter string, file upload) command {
 		fields = []formField{gpuField, workloadField}
 	}
 
-	c := q.serverCommand("explain", setupLetter, fields...)
-	if file.kind == engineLog && filesOfKind(c.files, engineLog) != nil {
-		c = q.withSetup(command{args: []string{"explain"}}, setupLetter, fields)
+	cmd := cf.serverCommand("explain", setupLetter, fields...)
+	if file.kind == engineLog && filesOfKind(cmd.files, engineLog) != nil {
+		cmd = cf.withSetup(command{args: []string{"explain"}}, setupLetter, fields)
 	}
 
-	if q.hasCorrection() && filesOfKind(c.files, deploymentFile) == nil {
-		c = c.withArgs(q.argsFromCorrection(setupLetter)...)
+	if cf.hasCorrection() && filesOfKind(cmd.files, deploymentFile) == nil {
+		cmd = cmd.withArgs(cf.argsFromCorrection(setupLetter)...)
 	}
-	return c.withFiles("", file)
+	return cmd.withFiles("", file)
 }
 
 // argsFromCorrection returns arguments that fill empty fields from the uploaded correction, because "reprise explain"
 // takes no correction.
-func (q *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
-	correction := q.filesBySlot[fittedFile][0]
+func (cf *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
+	correction := cf.filesBySlot[fittedFile][0]
 	add := func(applies bool, f formField, value string) {
-		if applies && q.get(f) == "" {
+		if applies && cf.get(f) == "" {
 			args = append(args, f.formatArg(value))
 		}
 	}
 
 	add(true, gpuField.forSetup(setupLetter), correction.fittedGPU)
-	add(!q.describesServer(setupLetter) && q.filesBySlot[modelFile] == nil, modelField, correction.fittedModel)
+	add(!cf.describesServer(setupLetter) && cf.filesBySlot[modelFile] == nil, modelField, correction.fittedModel)
 	add(
-		!q.describesServer(setupLetter),
+		!cf.describesServer(setupLetter),
 		tpField.forSetup(setupLetter),
 		strconv.Itoa(max(1, correction.fittedServer.TensorParallel)),
 	)
-	add(!q.describesServer(setupLetter), engineField.forSetup(setupLetter), correction.fittedServer.Backend)
+	add(!cf.describesServer(setupLetter), engineField.forSetup(setupLetter), correction.fittedServer.Backend)
 	return args
 }
 

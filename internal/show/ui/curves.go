@@ -24,12 +24,12 @@ var (
 )
 
 // colourIndex returns the setup's place among the colours of runs.
-func (u *setupResult) colourIndex() int { return slices.Index(allSetupLetters, u.letter) + 1 }
+func (r *setupResult) colourIndex() int { return slices.Index(allSetupLetters, r.letter) + 1 }
 
 // trialsByLoad returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it
 // takes the later, which is the longer run.
-func (u *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
-	points := lists.Filter(u.points, func(p study.Point) bool {
+func (r *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
+	points := lists.Filter(r.points, func(p study.Point) bool {
 		return p.Slower == slower && p.Load != nil
 	})
 	slices.Reverse(points)
@@ -37,7 +37,7 @@ func (u *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
 		return cmp.Compare(*a.Load, *b.Load)
 	})
 
-	knee := cmp.Or(u.knee, &study.Knee{})
+	knee := cmp.Or(r.knee, &study.Knee{})
 	if slower {
 		knee = cmp.Or(knee.Slower, &study.Knee{})
 	}
@@ -51,13 +51,13 @@ func (m trialMetric) isKnown(p study.Point) bool { return m.valueAt(p) != nil }
 func isAtLoad(p study.Point, load *float64) bool { return *p.Load == optional.Or(load, 0) }
 
 // marks returns the mark of a trial at the capacity or at the user's load, or none.
-func (u *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, load float64) []page.Mark {
-	mark := page.Mark{Run: u.colourIndex(), At: xy, Hollow: p.Slower}
+func (r *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, userLoad float64) []page.Mark {
+	mark := page.Mark{Run: r.colourIndex(), At: xy, Hollow: p.Slower}
 	switch {
 	case isAtLoad(p, knee.Meets) && !p.Slower:
 		mark.Name = "capacity"
-		mark.Letter = strings.ToUpper(u.letter)
-	case isAtLoad(p, knee.Meets), isAtLoad(p, &load) && !p.Slower:
+		mark.Letter = strings.ToUpper(r.letter)
+	case isAtLoad(p, knee.Meets), isAtLoad(p, &userLoad) && !p.Slower:
 	default:
 		return nil
 	}
@@ -65,21 +65,21 @@ func (u *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, load
 }
 
 // curve returns a metric against the load. It passes through the trials that the setup's verdict and capacity rest on.
-func (u *setupResult) curve(metric trialMetric, slower bool, load float64) page.Series {
+func (r *setupResult) curve(metric trialMetric, slower bool, userLoad float64) page.Series {
 	const pinnedWeight = 1e9
-	series := page.Series{Colour: u.colourIndex(), Run: u.colourIndex(), Uncertain: slower}
-	points, knee := u.trialsByLoad(slower)
+	series := page.Series{Colour: r.colourIndex(), Run: r.colourIndex(), Uncertain: slower}
+	points, knee := r.trialsByLoad(slower)
 
 	var weights []float64
 	for _, p := range lists.Filter(points, metric.isKnown) {
 		xy := [2]float64{*p.Load, *metric.valueAt(p)}
 		series.Line = append(series.Line, xy)
-		series.Marks = append(series.Marks, u.marks(p, xy, knee, load)...)
+		series.Marks = append(series.Marks, r.marks(p, xy, knee, userLoad)...)
 
 		// A huge weight keeps makeMonotonic from moving the trial.
 		weight := 1.0
 		endsCapacity := metric.worseSign == attainmentMetric.worseSign && isAtLoad(p, knee.Fails)
-		if isAtLoad(p, knee.Meets) || isAtLoad(p, &load) || endsCapacity {
+		if isAtLoad(p, knee.Meets) || isAtLoad(p, &userLoad) || endsCapacity {
 			weight = pinnedWeight
 		}
 		weights = append(weights, weight)
@@ -109,22 +109,22 @@ func makeMonotonic(line [][2]float64, weights []float64, sign float64) {
 
 // costCurve returns the price of output tokens against a user's speed, at the loads that meet the SLO. Its line joins
 // the Pareto-optimal trials, which no other beats in both speed and price.
-func (u *setupResult) costCurve(load float64) page.Series {
-	s := page.Series{Colour: u.colourIndex(), Run: u.colourIndex()}
-	points, knee := u.trialsByLoad(false)
+func (r *setupResult) costCurve(userLoad float64) page.Series {
+	series := page.Series{Colour: r.colourIndex(), Run: r.colourIndex()}
+	points, knee := r.trialsByLoad(false)
 	for _, p := range points {
 		isWithinCapacity := *p.Load <= optional.Or(knee.Meets, 0) ||
-			(isAtLoad(p, &load) && u.meetsSLO())
+			(isAtLoad(p, &userLoad) && r.meetsSLO())
 		hasMetrics := p.PerUser != nil && optional.Or(p.USDPerMillion, 0) > 0
 		if isWithinCapacity && optional.Or(p.Meets, false) && hasMetrics {
 			xy := [2]float64{*p.PerUser, *p.USDPerMillion}
-			s.Line = append(s.Line, xy)
-			s.Marks = append(s.Marks, u.marks(p, xy, knee, load)...)
+			series.Line = append(series.Line, xy)
+			series.Marks = append(series.Marks, r.marks(p, xy, knee, userLoad)...)
 		}
 	}
 
-	s.Line = study.Pareto(s.Line, func(xy [2]float64) (speed, cost float64) {
+	series.Line = study.Pareto(series.Line, func(xy [2]float64) (speed, cost float64) {
 		return xy[0], xy[1]
 	})
-	return s
+	return series
 }

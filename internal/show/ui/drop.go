@@ -29,14 +29,14 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	}
 
 	query := r.URL.Query()
-	d := fileDrop{
+	drop := fileDrop{
 		formValues:  maps.Clone(formValues(r.PostForm)),
 		server:      s,
 		typedFields: query["typed"],
 		setupLetter: query.Get("card"),
 	}
-	if !slices.Contains(allSetupLetters, d.setupLetter) {
-		d.setupLetter = d.freeSetup()
+	if !slices.Contains(allSetupLetters, drop.setupLetter) {
+		drop.setupLetter = drop.freeSetup()
 	}
 
 	// A later kind completes or overrides what an earlier one has put into the fields.
@@ -45,18 +45,18 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 	} {
 		for _, id := range query["id"] {
 			if file, _ := s.uploads.get(id); file.kind == kind {
-				d.applyUpload(id, file)
+				drop.applyUpload(id, file)
 			}
 		}
 	}
 
-	maps.DeleteFunc(d.formValues, func(name string, values []string) bool {
+	maps.DeleteFunc(drop.formValues, func(name string, values []string) bool {
 		return slices.Equal(values, r.PostForm[name])
 	})
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{
-		"set":    url.Values(d.formValues).Encode(),
-		"remark": strings.Join(d.remarks, "\n"),
+		"set":    url.Values(drop.formValues).Encode(),
+		"remark": strings.Join(drop.remarks, "\n"),
 	}) // it fails only if the browser has left
 }
 

@@ -34,23 +34,23 @@ const noFleetCode = 3
 // Runner runs the program with some arguments until it ends or ctx does.
 type Runner func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error
 
-// readableKey is the key of [command.readablePaths] in the context of a Runner.
-type readableKey struct{}
+// readablePathsKey is the key of [command.readablePaths] in the context of a Runner.
+type readablePathsKey struct{}
 
 // childRunner returns the Runner that starts the program at a path, without a shell. A killed child cannot
 // delete its temporary files, so they go to a folder under dir that is deleted for it.
 func childRunner(path, dir string) Runner {
 	return func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
-		temporary, err := os.MkdirTemp(dir, "child")
+		tempDir, err := os.MkdirTemp(dir, "child")
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(temporary)
+		defer os.RemoveAll(tempDir)
 
 		cmd := exec.CommandContext(ctx, path, args...)
-		cmd.Env = append(cmd.Environ(), "TMPDIR="+temporary)
-		if paths, _ := ctx.Value(readableKey{}).([]string); paths != nil {
-			cmd.Env = append(cmd.Env, input.Confine(append(paths, temporary)...))
+		cmd.Env = append(cmd.Environ(), "TMPDIR="+tempDir)
+		if paths, _ := ctx.Value(readablePathsKey{}).([]string); paths != nil {
+			cmd.Env = append(cmd.Env, input.Confine(append(paths, tempDir)...))
 		}
 
 		cmd.Stdin = stdin
@@ -132,17 +132,17 @@ func newExecutor(run Runner) *executor {
 
 // runJSON decodes the JSON output of a command into v. Unless the output is cached, onEvent gets the command's events.
 // It may be nil.
-func (e *executor) runJSON(ctx context.Context, c command, v any, onEvent func(study.Event)) error {
-	c = c.withArgs("--json")
+func (e *executor) runJSON(ctx context.Context, cmd command, v any, onEvent func(study.Event)) error {
+	cmd = cmd.withArgs("--json")
 	if onEvent != nil {
-		c = c.withArgs("--progress=json", "--quiet")
+		cmd = cmd.withArgs("--progress=json", "--quiet")
 	}
 
-	key := c.cacheKey()
+	key := cmd.cacheKey()
 	text, isCached := e.outputCache.get(key)
 	if !isCached {
 		var err error
-		text, err = e.runCommand(ctx, c, onEvent)
+		text, err = e.runCommand(ctx, cmd, onEvent)
 		if err != nil {
 			return err
 		}
@@ -168,7 +168,7 @@ func (e *executor) runCommand(ctx context.Context, cmd command, onEvent func(stu
 	var stdout bytes.Buffer
 	stderr := stderrSplitter{command: cmd, onEvent: onEvent}
 	err := e.run(
-		context.WithValue(ctx, readableKey{}, cmd.readablePaths()),
+		context.WithValue(ctx, readablePathsKey{}, cmd.readablePaths()),
 		cmd.args,
 		strings.NewReader(cmd.launchLine),
 		&stdout,

@@ -36,7 +36,7 @@ type upload struct {
 	numTasks, numCalls     int               // of a log
 	lacksTimes             bool              // a log has no known times
 	columns, missingRoles  []string          // a log's columns if some are not recognized, and the roles for which none was found
-	hasLabels              bool              // a log is an answer of Prometheus
+	isPrometheus           bool              // a log is an answer of Prometheus
 	hasRequests            bool              // an engine's log can be the traffic
 	fittedModel, fittedGPU string            // of a correction
 	fittedServer           timing.Deployment // likewise

@@ -20,19 +20,19 @@ import (
 const fittedName = "fitted.json" // in the commands that are shown
 
 // usesFit reports whether there is a fitted model, and a setup takes it.
-func (q *checkedForm) usesFit(setupLetter string) bool {
-	return q.filesBySlot[fittedFile] != nil && q.get(skipFitField.forSetup(setupLetter)) == ""
+func (cf *checkedForm) usesFit(setupLetter string) bool {
+	return cf.filesBySlot[fittedFile] != nil && cf.get(skipFitField.forSetup(setupLetter)) == ""
 }
 
 // withFit adds the fitted model. A setup that does without it still serves the model that it names.
-func (q *checkedForm) withFit(c command, setupLetter string) command {
-	lacksModel := q.usesFormModel(setupLetter) && q.modelName == "" && q.filesBySlot[modelFile] == nil
-	if q.usesFit(setupLetter) {
-		return c.withFiles("--fitted=", q.filesBySlot[fittedFile]...)
-	} else if lacksModel && q.hasCorrection() {
-		return c.withArgs(modelField.formatArg(q.filesBySlot[fittedFile][0].fittedModel))
+func (cf *checkedForm) withFit(cmd command, setupLetter string) command {
+	lacksModel := cf.usesFormModel(setupLetter) && cf.modelName == "" && cf.filesBySlot[modelFile] == nil
+	if cf.usesFit(setupLetter) {
+		return cmd.withFiles("--fitted=", cf.filesBySlot[fittedFile]...)
+	} else if lacksModel && cf.hasCorrection() {
+		return cmd.withArgs(modelField.formatArg(cf.filesBySlot[fittedFile][0].fittedModel))
 	}
-	return c
+	return cmd
 }
 
 // fitScope returns the fields that say which setups take a new fit. A fit with a warning about its server's description
@@ -54,14 +54,14 @@ func (v formValues) fitScope(fitted upload) formValues {
 func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []upload, loads []measuredLoad) g.Node {
 	const title = "The predictions below do not use your measurement yet"
 	setupLetter := allSetupLetters[0]
-	c := form.serverCommand("fit", setupLetter, withoutFields(setupFields, priceField)...).withFiles("", benchmarks...)
+	cmd := form.serverCommand("fit", setupLetter, withoutFields(setupFields, priceField)...).withFiles("", benchmarks...)
 
 	// The id derives from the command, so that the same fit is found among the uploads and does not run again.
-	id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(c.cacheKey())))
+	id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(cmd.cacheKey())))
 	file, isCached := s.uploads.get(id)
 	if !isCached {
 		var err error
-		file, err = s.runFit(ctx, c)
+		file, err = s.runFit(ctx, cmd)
 		if err != nil {
 			return banner(title, form.renderCommandError(setupLetter, asCommandError(err)), nil, *file.fitCommand)
 		}
@@ -85,19 +85,19 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []u
 
 // completeTraffic adds to changes what a benchmark knows of the fields that the user has left open, and returns their
 // labels. Only a benchmark with the user's mean lengths, within a tenth, says something of the user's traffic.
-func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) (labels []string) {
-	for _, l := range loads {
-		measured := l.trafficValues(q.loadKind())
+func (cf *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) (labels []string) {
+	for _, load := range loads {
+		measured := load.trafficValues(cf.loadKind())
 		isNear := func(f formField) bool {
-			return math.Abs(toNumber(measured.get(f))/toNumber(q.get(f))-1) <= 0.1
+			return math.Abs(toNumber(measured.get(f))/toNumber(cf.get(f))-1) <= 0.1
 		}
 		if !isNear(inputField) || !isNear(outputField) {
 			continue
 		}
 
 		for _, f := range []formField{spreadField, burstsField, prefixField, contentField} {
-			isOpen := q.get(f) == "" && (f.name != prefixField.name || q.get(cachedField) == "")
-			if isOpen && containsField(q.trafficFields(), f) && measured.get(f) != "" {
+			isOpen := cf.get(f) == "" && (f.name != prefixField.name || cf.get(cachedField) == "")
+			if isOpen && containsField(cf.trafficFields(), f) && measured.get(f) != "" {
 				changes.set(f, measured.get(f))
 				labels = append(labels, "“"+f.label+"”")
 			}
@@ -108,14 +108,14 @@ func (q *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) 
 }
 
 // runFit runs a "reprise fit" command, and returns its correction as if it had been uploaded.
-func (s *Server) runFit(ctx context.Context, c command) (upload, error) {
+func (s *Server) runFit(ctx context.Context, cmd command) (upload, error) {
 	file := upload{
 		name:       fittedName,
 		path:       filepath.Join(s.tempDir, rand.Text()),
-		fitCommand: new(c.withArgs("--out=" + fittedName)),
+		fitCommand: new(cmd.withArgs("--out=" + fittedName)),
 	}
-	c.outPath = file.path
-	if _, err := s.executor.runCommand(ctx, c.withArgs("--out="+c.outPath, "--json"), nil); err != nil {
+	cmd.outPath = file.path
+	if _, err := s.executor.runCommand(ctx, cmd.withArgs("--out="+cmd.outPath, "--json"), nil); err != nil {
 		os.Remove(file.path)
 		return file, err
 	}
@@ -123,7 +123,7 @@ func (s *Server) runFit(ctx context.Context, c command) (upload, error) {
 	// The correction's findings name the benchmarks, so replace their temporary paths by the user's file names.
 	text, err := os.ReadFile(file.path)
 	if err == nil {
-		text = command{files: filesOfKind(c.files, benchmarkFile)}.restoreFileNames(text)
+		text = command{files: filesOfKind(cmd.files, benchmarkFile)}.restoreFileNames(text)
 		err = cmp.Or(os.WriteFile(file.path, text, 0o600), s.identifyUpload(ctx, &file))
 	}
 	return file, err

@@ -27,7 +27,7 @@ func banner(title string, content, actions g.Node, commands ...command) g.Node {
 		h.Div(h.Class("actions"), actions),
 		g.If(commands != nil, h.Details(
 			h.Summary(g.Text("Command line")),
-			g.Map(commands, func(c command) g.Node { return c.render(nil) }),
+			g.Map(commands, func(cmd command) g.Node { return cmd.render(nil) }),
 		)))
 }
 
@@ -81,34 +81,34 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 }
 
 // missingSearchField returns an empty field without which no fleet is the cheapest, and the reason.
-func (q *checkedForm) missingSearchField(cards []*setupResult) (f formField, why string) {
-	hasSettings := func(setupLetter string) bool { return q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil } // which may bound the whole time
-	if !q.isBatch() &&
-		q.get(ttftField) == "" &&
-		!slices.ContainsFunc(q.setupLetters(), hasSettings) {
+func (cf *checkedForm) missingSearchField(cards []*setupResult) (f formField, why string) {
+	hasSettings := func(setupLetter string) bool { return cf.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil } // which may bound the whole time
+	if !cf.isBatch() &&
+		cf.get(ttftField) == "" &&
+		!slices.ContainsFunc(cf.setupLetters(), hasSettings) {
 		return ttftField,
 			"Without a time for the first token, a fleet meets the SLO while its requests wait for minutes."
 	}
-	if q.isBatch() && q.get(deadlineField) == "" {
+	if cf.isBatch() && cf.get(deadlineField) == "" {
 		return deadlineField, "Any fleet ends a batch at some time, so give a deadline."
 	}
 
-	for _, other := range q.filledOtherGPUs() {
-		if q.get(other.gpu) == "" {
+	for _, other := range cf.filledOtherGPUs() {
+		if cf.get(other.gpu) == "" {
 			return other.gpu, "A price has no GPU type."
-		} else if q.get(other.price) == "" {
-			return other.price, strings.ToUpper(q.get(other.gpu)) + " has no price to compare."
+		} else if cf.get(other.price) == "" {
+			return other.price, strings.ToUpper(cf.get(other.gpu)) + " has no price to compare."
 		}
 	}
 
 	// The setups may go without prices only if there is a single GPU type and none of them gives it a price.
-	prices := q.pricesByGPU(cards)
+	prices := cf.pricesByGPU(cards)
 	for _, setup := range cards {
-		if setup.gpu(q) == "" {
+		if setup.gpu(cf) == "" {
 			return gpuField.forSetup(setup.letter), "Setup " + strings.ToUpper(setup.letter) + " has no GPU."
 		}
-		isCompared := len(prices) > 1 || prices[setup.gpu(q)] != ""
-		if isCompared && q.get(priceField.forSetup(setup.letter)) == "" {
+		isCompared := len(prices) > 1 || prices[setup.gpu(cf)] != ""
+		if isCompared && cf.get(priceField.forSetup(setup.letter)) == "" {
 			return priceField.forSetup(setup.letter), "Setup " +
 				strings.ToUpper(setup.letter) + " has no price to compare."
 		}
@@ -163,8 +163,8 @@ func (o *searchOutcome) scopeText() string {
 	return text
 }
 
-func (q *checkedForm) routerScope(setup *setupResult) string {
-	if router := q.get(routerField.forSetup(setup.letter)); router != "" {
+func (cf *checkedForm) routerScope(setup *setupResult) string {
+	if router := cf.get(routerField.forSetup(setup.letter)); router != "" {
 		return "keeps the router " + router
 	}
 	return "keeps the router of the files, unless they hold a lone compose server; fill “" +
@@ -173,8 +173,8 @@ func (q *checkedForm) routerScope(setup *setupResult) string {
 
 func fleetSizeText(f *study.Fleet) string { return sizeAndPriceText(f.GPUs, f.USDPerHour, f.Job) }
 
-func (u *setupResult) sizeText() string {
-	p := u.trialAtUserLoad()
+func (r *setupResult) sizeText() string {
+	p := r.trialAtUserLoad()
 	return sizeAndPriceText(*p.GPUs, p.USDPerHour, p.Job)
 }
 
@@ -378,9 +378,9 @@ func (s *Server) renderOtherRouter(outcome *searchOutcome, search *fleetSearch, 
 }
 
 // useFleetButton returns the button that puts a fleet into a free card, or else into the last.
-func (q *checkedForm) useFleetButton(text string, card formValues, attributes ...g.Node) g.Node {
-	setupLetter := q.nextLetter()
-	if slices.Contains(q.setupLetters(), setupLetter) {
+func (cf *checkedForm) useFleetButton(text string, card formValues, attributes ...g.Node) g.Node {
+	setupLetter := cf.nextLetter()
+	if slices.Contains(cf.setupLetters(), setupLetter) {
 		text += " in place of " + strings.ToUpper(setupLetter)
 	}
 	return setFieldsButton(text, url.Values(card), h.Data("card", setupLetter), g.Group(attributes))

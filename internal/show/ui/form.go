@@ -20,7 +20,7 @@ type formRenderer struct {
 // renderPage returns the form, and empty places for the results. Anyone on this machine can fetch it, so it
 // holds neither the token nor an id.
 func (s *Server) renderPage(v formValues) g.Node {
-	f := formRenderer{v, &s.catalogue}
+	renderer := formRenderer{v, &s.catalogue}
 	style := func(name string) g.Node {
 		return h.Link(h.Rel("stylesheet"), h.Href("assets/"+name))
 	}
@@ -40,13 +40,13 @@ func (s *Server) renderPage(v formValues) g.Node {
 				h.Div(h.ID("headline"), h.Role("status"),
 					headlineText("Simulating…", "", h.NoScript(g.Text("This page needs JavaScript.")))),
 				button("Find the cheapest fleet", h.ID("search"), h.Class("primary"))),
-			h.Aside(f.modelSection(), f.trafficSection(), f.sloSection(),
-				f.otherGPUsSection(), h.Div(h.ID("runs"))),
+			h.Aside(renderer.modelSection(), renderer.trafficSection(), renderer.sloSection(),
+				renderer.otherGPUsSection(), h.Div(h.ID("runs"))),
 			h.Main(
 				h.Div(h.ID("fleet")), h.Div(h.ID("explained")),
 				h.Div(
 					h.Class("setups"),
-					g.Map(allSetupLetters, f.setupCard),
+					g.Map(allSetupLetters, renderer.setupCard),
 					button("+ Compare another setup", h.ID("add")),
 				),
 				h.P(h.ID("gigabytes"), h.Class("hint"), g.Text(
@@ -54,30 +54,30 @@ func (s *Server) renderPage(v formValues) g.Node {
 				h.Div(h.ID("charts")), h.Div(h.ID("commands")))))))
 }
 
-func (f formRenderer) modelSection() g.Node {
+func (r formRenderer) modelSection() g.Node {
 	return section("Model",
 		h.Input(h.Name(modelField.name),
 			h.Aria("label", modelField.label), h.List("models"),
 			h.Data("example", modelField.example),
-			h.Value(f.get(modelField)),
+			h.Value(r.get(modelField)),
 			h.Placeholder("a name or a Hugging Face id")),
 		h.DataList(h.ID("models"),
-			g.Map(f.catalogue.modelNames(), func(name string) g.Node {
+			g.Map(r.catalogue.modelNames(), func(name string) g.Node {
 				return h.Option(h.Value(name))
 			})),
 		h.Div(h.ID("about"), h.Class("hint")),
 		modelSlot.render(), fittedSlot.render())
 }
 
-func (f formRenderer) trafficSection() g.Node {
+func (r formRenderer) trafficSection() g.Node {
 	return section("Traffic",
 		logSlot.render(),
-		h.Div(h.ID("columns"), f.fieldGrid(columnFields, "")),
-		h.Div(h.ID("labels"), f.control(matchField, "")),
-		f.workloadMenu(),
+		h.Div(h.ID("columns"), r.fieldGrid(columnFields, "")),
+		h.Div(h.ID("labels"), r.control(matchField, "")),
+		r.workloadMenu(),
 		h.Div(h.ID("amount"),
-			f.fieldGrid([]formField{loadField, scaleField, countField, copiesField, loadKindField}, "")),
-		f.fieldGrid(
+			r.fieldGrid([]formField{loadField, scaleField, countField, copiesField, loadKindField}, "")),
+		r.fieldGrid(
 			[]formField{inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField},
 			"",
 		),
@@ -89,10 +89,10 @@ func (f formRenderer) trafficSection() g.Node {
 			hint("Each user or agent repeats the tasks of the log, with their pauses."),
 		),
 		h.Details(
-			f.visibilityAttrs(imageFields[0]),
+			r.visibilityAttrs(imageFields[0]),
 			h.Summary(g.Text("Images and random tokens")),
-			f.fieldGrid(imageFields, ""),
-			f.control(contentField, ""),
+			r.fieldGrid(imageFields, ""),
+			r.control(contentField, ""),
 		),
 		benchmarkSlot.render(),
 		h.Label(h.Class("drop"), h.Input(h.Type("file"), h.ID("pick"), h.Multiple()),
@@ -109,14 +109,14 @@ func (f formRenderer) trafficSection() g.Node {
 		h.P(h.ID("upload"), h.Class("problem"), h.Role("alert")))
 }
 
-func (f formRenderer) sloSection() g.Node {
-	return section("Speed target (SLO)", f.fieldGrid([]formField{ttftField, tpotField, deadlineField}, ""),
-		f.control(attainField, ""),
-		h.Div(f.visibilityAttrs(tpotField), hint("For example, 50 ms per token are 20 tokens a second.")))
+func (r formRenderer) sloSection() g.Node {
+	return section("Speed target (SLO)", r.fieldGrid([]formField{ttftField, tpotField, deadlineField}, ""),
+		r.control(attainField, ""),
+		h.Div(r.visibilityAttrs(tpotField), hint("For example, 50 ms per token are 20 tokens a second.")))
 }
 
 // visibilityAttrs tells the script to which kinds of load a field applies, each without or with a log.
-func (f formRenderer) visibilityAttrs(field formField) g.Node {
+func (r formRenderer) visibilityAttrs(field formField) g.Node {
 	var kinds []string
 	for _, loadKind := range loadKindField.options {
 		for _, log := range []string{"", "log"} {
@@ -130,28 +130,28 @@ func (f formRenderer) visibilityAttrs(field formField) g.Node {
 	}
 	return g.Group{
 		h.Data("when", strings.Join(kinds, " ")),
-		g.If(!containsField(f.trafficFields(), field), h.Hidden("")),
+		g.If(!containsField(r.trafficFields(), field), h.Hidden("")),
 	}
 }
 
-func (f formRenderer) setupCard(setupLetter string) g.Node {
+func (r formRenderer) setupCard(setupLetter string) g.Node {
 	name := "Setup " + strings.ToUpper(setupLetter)
 	return h.FieldSet(h.Class("setup "+setupLetter), h.Name(setupLetter), h.Aria("label", name),
-		g.If(!slices.Contains(f.setupLetters(), setupLetter), h.Disabled()),
+		g.If(!slices.Contains(r.setupLetters(), setupLetter), h.Disabled()),
 		h.Div(h.Class("controls"),
-			h.Div(h.Class("top"), setupChip(setupLetter), f.gpuPicker(setupLetter),
+			h.Div(h.Class("top"), setupChip(setupLetter), r.gpuPicker(setupLetter),
 				g.If(
 					setupLetter != allSetupLetters[0],
 					button("×", h.Class("remove"), h.Aria("label", "Remove "+name)),
 				)),
 			serverSlot.forSetup(setupLetter).render(), settingsSlot.forSetup(setupLetter).render(),
 			h.Input(h.Type("hidden"), h.Name(lineIDField.forSetup(setupLetter).name)),
-			f.fieldGrid(slices.Insert(slices.Clone(mainFields), 2, routerField), setupLetter),
+			r.fieldGrid(slices.Insert(slices.Clone(mainFields), 2, routerField), setupLetter),
 			h.Div(h.Class("folds"),
 				h.Details(
 					h.Summary(g.Text("More settings")),
-					f.fieldGrid(moreFields, setupLetter),
-					h.Div(h.Class("lined"), f.control(workloadField, setupLetter)),
+					r.fieldGrid(moreFields, setupLetter),
+					h.Div(h.Class("lined"), r.control(workloadField, setupLetter)),
 				),
 				h.Details(h.Summary(g.Text(launchLineField.label)),
 					h.Textarea(
@@ -176,31 +176,31 @@ func (f formRenderer) setupCard(setupLetter string) g.Node {
 }
 
 // gpuPicker renders a field for any name of a GPU, and beside it the list of all.
-func (f formRenderer) gpuPicker(setupLetter string) g.Node {
+func (r formRenderer) gpuPicker(setupLetter string) g.Node {
 	field := gpuField.forSetup(setupLetter)
 	return g.Group{
 		h.Input(
 			h.Name(field.name),
 			h.Aria("label", field.label),
-			h.Value(f.get(field)),
+			h.Value(r.get(field)),
 			h.Data("example", field.example),
 		),
 		h.Select(
 			h.Data("fills", field.name),
 			h.Aria("label", "All GPUs"),
-			renderOptions(slices.Concat([]menuOption{{text: "All GPUs"}}, f.catalogue.optionsFor(field)), ""),
+			renderOptions(slices.Concat([]menuOption{{text: "All GPUs"}}, r.catalogue.optionsFor(field)), ""),
 		),
 	}
 }
 
-func (f formRenderer) fieldGrid(fields []formField, setupLetter string) g.Node {
+func (r formRenderer) fieldGrid(fields []formField, setupLetter string) g.Node {
 	return h.Div(h.Class("fields"),
-		g.Map(fields, func(field formField) g.Node { return f.control(field, setupLetter) }))
+		g.Map(fields, func(field formField) g.Node { return r.control(field, setupLetter) }))
 }
 
 // control renders a field, which belongs to a setup unless setupLetter is "".
-func (f formRenderer) control(field formField, setupLetter string) g.Node {
-	options := f.catalogue.optionsFor(field)
+func (r formRenderer) control(field formField, setupLetter string) g.Node {
+	options := r.catalogue.optionsFor(field)
 	isTrafficField := setupLetter == "" &&
 		field.configKey != gpuField.configKey &&
 		field.configKey != priceField.configKey
@@ -208,7 +208,7 @@ func (f formRenderer) control(field formField, setupLetter string) g.Node {
 		field = field.forSetup(setupLetter)
 	}
 
-	value := f.get(field)
+	value := r.get(field)
 	attrs := g.Group{
 		h.Name(field.name),
 		g.If(field.example != "", h.Data("example", field.example)),
@@ -230,7 +230,7 @@ func (f formRenderer) control(field formField, setupLetter string) g.Node {
 		input = h.Select(attrs, renderOptions(options, value))
 	}
 
-	return h.Label(g.If(isTrafficField, f.visibilityAttrs(field)),
+	return h.Label(g.If(isTrafficField, r.visibilityAttrs(field)),
 		g.If(field.help != "", h.Title(field.help)), h.Span(g.Text(field.label)),
 		h.Div(
 			h.Class("unit"),

@@ -115,8 +115,8 @@ func (v formValues) fieldsOf(setupLetter string) []formField {
 	return fields
 }
 
-// fieldOf returns the field that sets a key for a setup.
-func (v formValues) fieldOf(setupLetter, key string) (f formField, ok bool) {
+// fieldForKey returns the field that sets a key for a setup.
+func (v formValues) fieldForKey(setupLetter, key string) (f formField, ok bool) {
 	for _, f := range v.fieldsOf(setupLetter) {
 		if f.setsKey(key) {
 			return f, true
@@ -168,18 +168,18 @@ func (s *Server) validateForm(ctx context.Context, v formValues) (*checkedForm, 
 }
 
 // hasCorrection reports whether a fitted model describes its server.
-func (q *checkedForm) hasCorrection() bool {
-	return slices.ContainsFunc(q.filesBySlot[fittedFile], func(file upload) bool { return file.fittedModel != "" })
+func (cf *checkedForm) hasCorrection() bool {
+	return slices.ContainsFunc(cf.filesBySlot[fittedFile], func(file upload) bool { return file.fittedModel != "" })
 }
 
 // leavesLayoutOpen reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV
 // cache size is given, has a layout of its own.
-func (q *checkedForm) leavesLayoutOpen(setupLetter string) bool {
-	isExplicit := q.get(tpField.forSetup(setupLetter)) != "" ||
-		q.describesServer(setupLetter) ||
-		q.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil
-	isMeasured := setupLetter == allSetupLetters[0] && (q.filesBySlot[benchmarkFile] != nil || q.needsRebuilding())
-	isTiedToLayout := (q.hasCorrection() && q.usesFit(setupLetter)) || q.get(cacheSizeField.forSetup(setupLetter)) != ""
+func (cf *checkedForm) leavesLayoutOpen(setupLetter string) bool {
+	isExplicit := cf.get(tpField.forSetup(setupLetter)) != "" ||
+		cf.describesServer(setupLetter) ||
+		cf.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil
+	isMeasured := setupLetter == allSetupLetters[0] && (cf.filesBySlot[benchmarkFile] != nil || cf.needsRebuilding())
+	isTiedToLayout := (cf.hasCorrection() && cf.usesFit(setupLetter)) || cf.get(cacheSizeField.forSetup(setupLetter)) != ""
 	return !isExplicit && !isMeasured && !isTiedToLayout
 }
 
@@ -235,53 +235,53 @@ func (s *Server) validateFields(form *checkedForm) *commandError {
 	return nil
 }
 
-func (q *checkedForm) columnOptions() []menuOption {
+func (cf *checkedForm) columnOptions() []menuOption {
 	options := plainOptions("")
-	for _, log := range q.filesBySlot[logFile] {
+	for _, log := range cf.filesBySlot[logFile] {
 		options = append(options, plainOptions(log.columns...)...)
 	}
 	return options
 }
 
 // validateField returns the plain form of a value, and rejects one that is not of the field's kind.
-func (s *Server) validateField(f formField, value string) (string, *commandError) {
-	options := s.catalogue.optionsFor(f)
+func (s *Server) validateField(field formField, value string) (string, *commandError) {
+	options := s.catalogue.optionsFor(field)
 	switch {
-	case value == "" && f.required:
-		return "", fieldError(f.name, "“%s” needs a value.", f.label)
-	case value == "", f.configKey == modelField.configKey: // a model that no setup serves may be unknown
-	case f.configKey == gpuField.configKey:
+	case value == "" && field.required:
+		return "", fieldError(field.name, "“%s” needs a value.", field.label)
+	case value == "", field.configKey == modelField.configKey: // a model that no setup serves may be unknown
+	case field.configKey == gpuField.configKey:
 		if gpuNamed(value) == "" {
-			return "", fieldError(f.name, "The catalogue has no GPU %q. Choose one from the list.", value)
+			return "", fieldError(field.name, "The catalogue has no GPU %q. Choose one from the list.", value)
 		}
 		return gpuNamed(value), nil
-	case options != nil && !f.allowsAnyNumber:
+	case options != nil && !field.allowsAnyNumber:
 		if !slices.ContainsFunc(options, func(o menuOption) bool { return o.value == value }) {
-			return "", fieldError(f.name, "“%s” has no choice %q.", f.label, value)
+			return "", fieldError(field.name, "“%s” has no choice %q.", field.label, value)
 		}
-	case f.pattern != nil:
-		if !f.pattern.MatchString(value) {
-			return "", fieldError(f.name, "“%s” cannot be %q. %s.", f.label, value, f.help)
+	case field.pattern != nil:
+		if !field.pattern.MatchString(value) {
+			return "", fieldError(field.name, "“%s” cannot be %q. %s.", field.label, value, field.help)
 		}
 	default:
-		plain, ok := f.normalizeNumber(value)
+		plain, ok := field.normalizeNumber(value)
 		if !ok {
-			return "", fieldError(f.name, "“%s” cannot be %q. Write a number, such as 2.5, 1,500 or 8k.",
-				f.label, value)
+			return "", fieldError(field.name, "“%s” cannot be %q. Write a number, such as 2.5, 1,500 or 8k.",
+				field.label, value)
 		}
 		return plain, nil
 	}
 	return value, nil
 }
 
-func (q *checkedForm) checkTraffic() *commandError {
-	for _, log := range q.filesBySlot[logFile] {
+func (cf *checkedForm) checkTraffic() *commandError {
+	for _, log := range cf.filesBySlot[logFile] {
 		for _, f := range slices.Backward(columnFields) {
 			switch {
-			case q.get(f) != "":
+			case cf.get(f) != "":
 			case f.columnRole != timeColumn && slices.Contains(log.missingRoles, f.columnRole):
 				return missingInputError(f.name, "Which column of %s is which? Choose them under “Traffic”.", log.name)
-			case f.columnRole == timeColumn && log.lacksTimes && q.loadKind() == byScale:
+			case f.columnRole == timeColumn && log.lacksTimes && cf.loadKind() == byScale:
 				return missingInputError(loadKindField.name,
 					"%s has no known arrival times. Choose their column, or count the load in another way.",
 					log.name)
@@ -290,34 +290,34 @@ func (q *checkedForm) checkTraffic() *commandError {
 	}
 
 	switch {
-	case q.loadKind() == byScale && !q.hasLog():
+	case cf.loadKind() == byScale && !cf.hasLog():
 		return missingInputError(loadKindField.name,
 			"The load is counted in multiples of a log. Drop that log, or count the load in another way.")
-	case !q.isBatch() && q.get(ttftField) == "" && q.get(tpotField) == "":
+	case !cf.isBatch() && cf.get(ttftField) == "" && cf.get(tpotField) == "":
 		return fieldError(ttftField.name, "Give a time for the first token, for each further token, or for both.")
-	case q.systemPromptPercent() > 0 && q.systemPromptPercent()+toNumber(q.get(cachedField)) >= 100:
+	case cf.systemPromptPercent() > 0 && cf.systemPromptPercent()+toNumber(cf.get(cachedField)) >= 100:
 		return fieldError(prefixField.name,
 			"The system prompt and the earlier turns are parts of the prompt, so together they must be shorter.")
-	case toNumber(q.get(cachedField)) >= 100:
+	case toNumber(cf.get(cachedField)) >= 100:
 		return fieldError(cachedField.name, "%s must be below 100 %% of the prompt, but is %s %%.",
-			cachedField.quotedLabel(), q.get(cachedField))
+			cachedField.quotedLabel(), cf.get(cachedField))
 	}
 	return nil
 }
 
 // checkLoadAndSLO checks the fields that become only a part of a flag's value, which the program's error would quote whole.
-func (q *checkedForm) checkLoadAndSLO() *commandError {
-	load := q.loadField()
+func (cf *checkedForm) checkLoadAndSLO() *commandError {
+	load := cf.loadField()
 	for _, f := range []formField{load, ttftField, tpotField, deadlineField} {
-		if q.get(f) != "" && toNumber(q.get(f)) == 0 {
+		if cf.get(f) != "" && toNumber(cf.get(f)) == 0 {
 			return fieldError(f.name, "%s must be above 0.", f.quotedLabel())
 		}
 	}
 
-	isCount := q.loadKind() == byUsers || q.loadKind() == byConcurrency
-	if isCount && q.userLoad() != math.Trunc(q.userLoad()) {
+	isCount := cf.loadKind() == byUsers || cf.loadKind() == byConcurrency
+	if isCount && cf.userLoad() != math.Trunc(cf.userLoad()) {
 		return fieldError(load.name, "%s must be a whole number of %s, but is %s.",
-			load.quotedLabel(), q.loadUnit(), q.get(load))
+			load.quotedLabel(), cf.loadUnit(), cf.get(load))
 	}
 	return nil
 }
@@ -359,11 +359,11 @@ func (s *Server) resolveEngine(ctx context.Context, form *checkedForm, setupLett
 	}
 
 	var run struct{ Deployments []metrics.Deployment }
-	c := form.withFit(
+	cmd := form.withFit(
 		form.serverCommand("simulate", setupLetter, withoutFields(setupFields, tokenBudgetField)...),
 		setupLetter,
 	)
-	_ = s.executor.runJSON(ctx, c.withArgs("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error
+	_ = s.executor.runJSON(ctx, cmd.withArgs("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error
 	for _, d := range run.Deployments {
 		form.engineBySetup[setupLetter] = d.Engine
 	}

@@ -59,7 +59,7 @@ func open(t *testing.T, run Runner, runs ...string) *site {
 		}
 		line, _ := io.ReadAll(stdin)
 		s.mu.Lock()
-		s.calls = append(s.calls, call{args, string(line), ctx.Value(readableKey{}).([]string)})
+		s.calls = append(s.calls, call{args, string(line), ctx.Value(readablePathsKey{}).([]string)})
 		s.mu.Unlock()
 		return run(ctx, args, stdin, stdout, stderr)
 	}})

@@ -153,11 +153,11 @@ func priceText(usdPerHour *float64, job *study.Job) string {
 
 // modelDisplayName returns the user's name for the model of a setup. The program gives all models of one shape the
 // same.
-func (q *checkedForm) modelDisplayName(setupLetter, simulated string) string {
-	if q.usesFormModel(setupLetter) {
-		return cmp.Or(q.modelName, simulated)
+func (cf *checkedForm) modelDisplayName(setupLetter, simulatedName string) string {
+	if cf.usesFormModel(setupLetter) {
+		return cmp.Or(cf.modelName, simulatedName)
 	}
-	return simulated
+	return simulatedName
 }
 
 // renderFailureHeadline returns the headline for a form none of whose setups could be simulated.

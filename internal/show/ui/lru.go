@@ -21,8 +21,8 @@ type lruEntry[V any] struct {
 	size  int
 }
 
-func newLRUCache[V any](capacity int, drop func(V)) *lruCache[V] {
-	return &lruCache[V]{capacity: capacity, onEvict: drop}
+func newLRUCache[V any](capacity int, onEvict func(V)) *lruCache[V] {
+	return &lruCache[V]{capacity: capacity, onEvict: onEvict}
 }
 
 func (c *lruCache[V]) get(key string) (value V, ok bool) {

@@ -36,21 +36,21 @@ func (v formValues) filledOtherGPUs() []otherGPU {
 
 // onGPU returns the form with a setup moved to another GPU type, to which a correction with a warning about its server
 // is not carried.
-func (q *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
-	moved := q.withoutSearchPools(setupLetter)
+func (cf *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
+	moved := cf.withoutSearchPools(setupLetter)
 	moved.set(gpuField.forSetup(setupLetter), gpu)
-	if q.usesFit(setupLetter) {
+	if cf.usesFit(setupLetter) {
 		moved.set(skipFitField.forSetup(setupLetter),
-			moved.fitScope(q.filesBySlot[fittedFile][0]).get(skipFitField.forSetup(setupLetter)))
+			moved.fitScope(cf.filesBySlot[fittedFile][0]).get(skipFitField.forSetup(setupLetter)))
 	}
 	return moved
 }
 
 // otherGPUsSection renders the fields of otherGPUs. The style sheet shows the filled rows, and the one that follows.
-func (f formRenderer) otherGPUsSection() g.Node {
+func (r formRenderer) otherGPUsSection() g.Node {
 	return section("Search for the cheapest fleet",
 		hint("It tries the GPU types of your setups. Add others with what you would pay for them."),
 		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node {
-			return f.fieldGrid([]formField{other.gpu, other.price}, "")
+			return r.fieldGrid([]formField{other.gpu, other.price}, "")
 		})))
 }

@@ -24,9 +24,9 @@ type rebuiltTraffic struct {
 	sourceSetup string // the letter of the setup that it was checked against, if any
 }
 
-func (q *checkedForm) needsRebuilding() bool {
-	return slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool {
-		return file.hasLabels || file.hasRequests
+func (cf *checkedForm) needsRebuilding() bool {
+	return slices.ContainsFunc(cf.filesBySlot[logFile], func(file upload) bool {
+		return file.isPrometheus || file.hasRequests
 	})
 }
 
@@ -37,10 +37,10 @@ func (e *commandError) needsMatch() bool {
 
 // trafficSource returns the setup that stands for the servers which counted the traffic, and the fields that describe
 // those.
-func (q *checkedForm) trafficSource() (setupLetter string, fields []formField) {
-	isTraffic := func(id string) bool { return slices.Contains(q.uploadIDs(logSlot), id) }
-	for _, setupLetter := range q.setupLetters() {
-		if slices.ContainsFunc(q.uploadIDs(serverSlot.forSetup(setupLetter)), isTraffic) { // the other fields are changes to try
+func (cf *checkedForm) trafficSource() (setupLetter string, fields []formField) {
+	isTraffic := func(id string) bool { return slices.Contains(cf.uploadIDs(logSlot), id) }
+	for _, setupLetter := range cf.setupLetters() {
+		if slices.ContainsFunc(cf.uploadIDs(serverSlot.forSetup(setupLetter)), isTraffic) { // the other fields are changes to try
 			return setupLetter, []formField{gpuField, workloadField}
 		}
 	}
@@ -49,17 +49,17 @@ func (q *checkedForm) trafficSource() (setupLetter string, fields []formField) {
 
 // withRebuildArgs adds the logs to a simulation, with all that says how to read them. The limit does not cut the file
 // of rebuilt traffic.
-func (q *checkedForm) withRebuildArgs(c command) command {
-	for _, setupLetter := range q.setupLetters() {
-		for _, file := range q.filesBySlot[settingsSlot.forSetup(setupLetter).name] {
+func (cf *checkedForm) withRebuildArgs(cmd command) command {
+	for _, setupLetter := range cf.setupLetters() {
+		for _, file := range cf.filesBySlot[settingsSlot.forSetup(setupLetter).name] {
 			for _, setting := range file.settings {
 				if keys.Within(setting.Key, "trace") {
-					c = c.withArgs("--set=" + setting.Key + "=" + string(setting.Value))
+					cmd = cmd.withArgs("--set=" + setting.Key + "=" + string(setting.Value))
 				}
 			}
 		}
 	}
-	return q.withRequests(c).withArgs("--limit=1")
+	return cf.withRequests(cmd).withArgs("--limit=1")
 }
 
 // rebuildTraffic gives a form its traffic. If the setup that counted it cannot run, its card says why, and the traffic
@@ -85,26 +85,26 @@ func (s *Server) rebuildTraffic(ctx context.Context, form *checkedForm) *command
 }
 
 // runRebuild runs a command that rebuilds traffic, unless its result is cached. Only the traffic's file is kept.
-func (s *Server) runRebuild(ctx context.Context, c command) (rebuiltTraffic, error) {
-	traffic, isCached := s.rebuilds.get(c.cacheKey())
+func (s *Server) runRebuild(ctx context.Context, cmd command) (rebuiltTraffic, error) {
+	traffic, isCached := s.rebuilds.get(cmd.cacheKey())
 	if isCached {
 		return traffic, nil
 	}
 
-	traffic.command = c.withArgs("--out=" + rebuiltFolder)
+	traffic.command = cmd.withArgs("--out=" + rebuiltFolder)
 	traffic.file = upload{
 		name: rebuiltFolder + "/" + tasks.RebuiltFile,
 		path: filepath.Join(s.tempDir, rand.Text()),
 	}
-	c.outPath = filepath.Join(s.tempDir, rand.Text())
-	defer os.RemoveAll(c.outPath)
+	cmd.outPath = filepath.Join(s.tempDir, rand.Text())
+	defer os.RemoveAll(cmd.outPath)
 
-	_, err := s.executor.runCommand(ctx, c.withArgs("--out="+c.outPath, "--json"), nil)
+	_, err := s.executor.runCommand(ctx, cmd.withArgs("--out="+cmd.outPath, "--json"), nil)
 	if err == nil {
-		err = os.Rename(filepath.Join(c.outPath, tasks.RebuiltFile), traffic.file.path)
+		err = os.Rename(filepath.Join(cmd.outPath, tasks.RebuiltFile), traffic.file.path)
 	}
 	if err == nil {
-		s.rebuilds.put(c.cacheKey(), traffic, 1)
+		s.rebuilds.put(cmd.cacheKey(), traffic, 1)
 	}
 	return traffic, err
 }

@@ -26,45 +26,45 @@ func toNumber(text string) float64 {
 	return n
 }
 
-func (q *checkedForm) loadUnit() string {
-	things := "requests"
-	if slices.ContainsFunc(q.filesBySlot[logFile], func(file upload) bool { return file.numCalls > file.numTasks }) {
-		things = "tasks"
+func (cf *checkedForm) loadUnit() string {
+	noun := "requests"
+	if slices.ContainsFunc(cf.filesBySlot[logFile], func(file upload) bool { return file.numCalls > file.numTasks }) {
+		noun = "tasks"
 	}
 	unitByKind := map[string]string{
-		byRate:        things + "/s",
-		byConcurrency: "concurrent " + things,
+		byRate:        noun + "/s",
+		byConcurrency: "concurrent " + noun,
 		byUsers:       "users",
-		byBatch:       things,
+		byBatch:       noun,
 	}
-	return cmp.Or(q.loadField().unit, unitByKind[q.loadKind()])
+	return cmp.Or(cf.loadField().unit, unitByKind[cf.loadKind()])
 }
 
 // goalText says what a setup has to do.
-func (q *checkedForm) goalText() string {
+func (cf *checkedForm) goalText() string {
 	switch {
-	case !q.isBatch():
+	case !cf.isBatch():
 		return "meet the SLO"
-	case q.get(deadlineField) == "":
+	case cf.get(deadlineField) == "":
 		return "serve the whole batch"
 	}
 	return "meet the deadline"
 }
 
 // loadUnitFor returns the unit that follows a load.
-func (q *checkedForm) loadUnitFor(load float64) string {
+func (cf *checkedForm) loadUnitFor(load float64) string {
 	if load == 1 {
-		return strings.NewReplacer("requests", "request", "users", "user", "tasks", "task").Replace(q.loadUnit())
+		return strings.NewReplacer("requests", "request", "users", "user", "tasks", "task").Replace(cf.loadUnit())
 	}
-	return q.loadUnit()
+	return cf.loadUnit()
 }
 
 // loadText writes a load with its unit.
-func (q *checkedForm) loadText(load float64) string {
-	if load == 1 && q.loadField().configKey == scaleField.configKey {
-		return "the traffic of the " + page.Plural(float64(len(q.filesBySlot[logFile])), "log")
+func (cf *checkedForm) loadText(load float64) string {
+	if load == 1 && cf.loadField().configKey == scaleField.configKey {
+		return "the traffic of the " + page.Plural(float64(len(cf.filesBySlot[logFile])), "log")
 	}
-	return formatExact(load) + "\u00a0" + q.loadUnitFor(load)
+	return formatExact(load) + "\u00a0" + cf.loadUnitFor(load)
 }
 
 // formatExact formats a load or a count in full: rounding could lift a capacity above what was found.

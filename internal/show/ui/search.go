@@ -45,7 +45,7 @@ type fleetSearch struct {
 }
 
 func (s *fleetSearch) command() command {
-	c := s.baseCommand.withArgs(gpuField.formatArg(strings.Join(s.gpus, ",")))
+	cmd := s.baseCommand.withArgs(gpuField.formatArg(strings.Join(s.gpus, ",")))
 	var prices []string
 	for _, gpu := range s.gpus {
 		if price := s.pricesByGPU[gpu]; price != "" {
@@ -53,9 +53,9 @@ func (s *fleetSearch) command() command {
 		}
 	}
 	if prices != nil {
-		c = c.withArgs(priceField.formatArg(strings.Join(prices, ",")))
+		cmd = cmd.withArgs(priceField.formatArg(strings.Join(prices, ",")))
 	}
-	return c
+	return cmd
 }
 
 // costsMoreThan reports whether a single GPU of any of its types exceeds an hourly price. An expensive GPU may still
@@ -67,7 +67,7 @@ func (s *fleetSearch) costsMoreThan(usd float64) bool {
 
 // pricesByGPU returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or
 // with "".
-func (q *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
+func (cf *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	prices := map[string]string{}
 	offer := func(gpu, price string) {
 		if prices[gpu] == "" || (price != "" && toNumber(price) < toNumber(prices[gpu])) {
@@ -76,22 +76,22 @@ func (q *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	}
 
 	for _, setup := range setups {
-		offer(setup.gpu(q), q.get(priceField.forSetup(setup.letter)))
+		offer(setup.gpu(cf), cf.get(priceField.forSetup(setup.letter)))
 	}
-	for _, other := range q.filledOtherGPUs() {
-		offer(q.get(other.gpu), q.get(other.price))
+	for _, other := range cf.filledOtherGPUs() {
+		offer(cf.get(other.gpu), cf.get(other.price))
 	}
 	return prices
 }
 
 // withoutSearchPools returns the form without the pools that an earlier search has given a setup.
-func (q *checkedForm) withoutSearchPools(setupLetter string) *checkedForm {
-	clone := *q
-	clone.formValues = maps.Clone(q.formValues)
-	clone.filesBySlot = maps.Clone(q.filesBySlot)
+func (cf *checkedForm) withoutSearchPools(setupLetter string) *checkedForm {
+	clone := *cf
+	clone.formValues = maps.Clone(cf.formValues)
+	clone.filesBySlot = maps.Clone(cf.filesBySlot)
 
 	name := settingsSlot.forSetup(setupLetter).name
-	for _, file := range filesOfKind(q.filesBySlot[name], fleetSettings) {
+	for _, file := range filesOfKind(cf.filesBySlot[name], fleetSettings) {
 		file.settings = lists.Filter(file.settings, func(setting study.Member) bool {
 			return !keys.Within(setting.Key, "cluster.prefill") && !keys.Within(setting.Key, "cluster.decode")
 		})
@@ -101,18 +101,18 @@ func (q *checkedForm) withoutSearchPools(setupLetter string) *checkedForm {
 }
 
 // hasDeploymentFile reports whether a setup has a compose file or a manifest.
-func (q *checkedForm) hasDeploymentFile(setupLetter string) bool {
-	return filesOfKind(q.filesBySlot[serverSlot.forSetup(setupLetter).name], deploymentFile) != nil
+func (cf *checkedForm) hasDeploymentFile(setupLetter string) bool {
+	return filesOfKind(cf.filesBySlot[serverSlot.forSetup(setupLetter).name], deploymentFile) != nil
 }
 
 // planSearches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each
 // also has the other GPU types.
-func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSearch) {
+func (cf *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSearch) {
 	for _, setup := range setups {
 		setupLetter := setup.letter
-		baseForm := q.withoutSearchPools(setupLetter)
+		baseForm := cf.withoutSearchPools(setupLetter)
 		add := func(searchForm *checkedForm, gpu string, fixedFields []formField, args ...string) {
-			if q.hasDeploymentFile(setupLetter) { // or the router of the files would stay
+			if cf.hasDeploymentFile(setupLetter) { // or the router of the files would stay
 				fixedFields = append(slices.Clip(fixedFields), routerField)
 			}
 
@@ -128,7 +128,7 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 					fixedFields: fixedFields,
 					baseCommand: base,
 					gpus:        []string{gpu},
-					pricesByGPU: q.pricesByGPU(setups),
+					pricesByGPU: cf.pricesByGPU(setups),
 				})
 			} else if !slices.Contains(searches[i].gpus, gpu) {
 				searches[i].gpus = append(searches[i].gpus, gpu)
@@ -137,21 +137,21 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 
 		// A KV cache size holds for only one layout. If the user gave one, that layout gets its own search, and the
 		// other TP sizes get a second search without the size.
-		if q.get(cacheSizeField.forSetup(setupLetter)) == "" || len(setup.deployments) == 0 {
-			add(baseForm, setup.gpu(q), fixedSearchFields)
+		if cf.get(cacheSizeField.forSetup(setupLetter)) == "" || len(setup.deployments) == 0 {
+			add(baseForm, setup.gpu(cf), fixedSearchFields)
 		} else {
 			tp := strconv.Itoa(setup.deployments[0].TensorParallel)
 			baseForm.set(tpField.forSetup(setupLetter), tp)
-			add(baseForm, setup.gpu(q), slices.Concat(fixedSearchFields, fixedCacheFields))
+			add(baseForm, setup.gpu(cf), slices.Concat(fixedSearchFields, fixedCacheFields))
 			otherTPs := lists.Filter(
 				[]string{"1", "2", "4", "8"},
 				func(other string) bool { return other != tp },
 			)
-			add(baseForm, setup.gpu(q), fixedSearchFields, "--vary=tp="+strings.Join(otherTPs, ","))
+			add(baseForm, setup.gpu(cf), fixedSearchFields, "--vary=tp="+strings.Join(otherTPs, ","))
 		}
 
-		for _, other := range q.filledOtherGPUs() {
-			add(q.onGPU(setupLetter, q.get(other.gpu)), q.get(other.gpu), fixedSearchFields)
+		for _, other := range cf.filledOtherGPUs() {
+			add(cf.onGPU(setupLetter, cf.get(other.gpu)), cf.get(other.gpu), fixedSearchFields)
 		}
 	}
 	return searches
@@ -160,9 +160,9 @@ func (q *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSear
 func (s *Server) runSearch(ctx context.Context, search *fleetSearch, onEvent func(study.Event)) {
 	search.reportID = rand.Text()
 	dir := filepath.Join(s.tempDir, search.reportID)
-	c := search.command().withArgs("--out=" + dir)
-	c.outPath = dir
-	search.err = s.executor.runJSON(ctx, c, &search.recommendation, onEvent)
+	cmd := search.command().withArgs("--out=" + dir)
+	cmd.outPath = dir
+	search.err = s.executor.runJSON(ctx, cmd, &search.recommendation, onEvent)
 	if search.err != nil {
 		os.RemoveAll(dir)
 		return

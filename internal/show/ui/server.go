@@ -55,12 +55,12 @@ type Server struct {
 }
 
 // Listen opens the port and reads the catalogue. The caller must call [Server.Close].
-func Listen(ctx context.Context, o Options) (*Server, error) {
-	if o.Port < 0 || o.Port > math.MaxUint16 {
-		return nil, usererr.Invalid("--port", o.Port, "from 1 to 65,535, or 0 for any free port")
+func Listen(ctx context.Context, options Options) (*Server, error) {
+	if options.Port < 0 || options.Port > math.MaxUint16 {
+		return nil, usererr.Invalid("--port", options.Port, "from 1 to 65,535, or 0 for any free port")
 	}
 
-	listener, err := net.Listen("tcp4", fmt.Sprint("127.0.0.1:", o.Port))
+	listener, err := net.Listen("tcp4", fmt.Sprint("127.0.0.1:", options.Port))
 	if err != nil {
 		return nil, usererr.Of(err).OfFlag("--port").Remedy("To take any free port, use --port 0.")
 	}
@@ -75,24 +75,24 @@ func Listen(ctx context.Context, o Options) (*Server, error) {
 		searchDirs:  newLRUCache(maxSearches, func(dir string) { os.RemoveAll(dir) }),
 	}
 
-	if err := s.prepare(ctx, o); err != nil {
+	if err := s.prepare(ctx, options); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-func (s *Server) prepare(ctx context.Context, o Options) (err error) {
+func (s *Server) prepare(ctx context.Context, options Options) (err error) {
 	s.tempDir, err = os.MkdirTemp("", "reprise-ui-")
 	if err != nil {
 		return err
 	}
 
-	if o.Run == nil {
-		o.Run = childRunner(o.Program, s.tempDir)
+	if options.Run == nil {
+		options.Run = childRunner(options.Program, s.tempDir)
 	}
-	s.executor = newExecutor(o.Run)
+	s.executor = newExecutor(options.Run)
 
-	for _, path := range o.Runs {
+	for _, path := range options.Runs {
 		if err := s.addRun(ctx, path); err != nil {
 			return err
 		}

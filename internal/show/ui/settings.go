@@ -63,7 +63,7 @@ func flattenKeys(prefix string, section map[string]any) (settings study.Object) 
 func (s *Server) applySettings(form formValues, setupLetter string, source upload) {
 	var extraSettings study.Object // those that no field can show
 	for _, setting := range source.settings {
-		field, hasField := form.fieldOf(setupLetter, setting.Key)
+		field, hasField := form.fieldForKey(setupLetter, setting.Key)
 		value := field.displayValue(gjson.ParseBytes(setting.Value).String())
 		_, fieldErr := s.validateField(field, value)
 

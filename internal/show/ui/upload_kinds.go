@@ -128,13 +128,13 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 
 // identifyByProgram finds the kind of an upload by trying the program's readers on it.
 func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byte) error {
-	c := command{files: []upload{*file}}
+	cmd := command{files: []upload{*file}}
 	var log struct {
 		Format       string
 		Tasks, Calls int
 		Untimed      int `json:"untimed_tasks"`
 	}
-	err := s.executor.runJSON(ctx, c.withArgs("trace", "validate", file.path), &log, nil)
+	err := s.executor.runJSON(ctx, cmd.withArgs("trace", "validate", file.path), &log, nil)
 
 	// A file that is no trace, or a trace only when rebuilt from a server's counters, may be an engine's log.
 	lacksRequestRows := err != nil || log.Format == frommetrics.Format
@@ -149,7 +149,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 		file.kind = benchmarkFile
 	case err == nil && !slices.Contains(benchmarkFormats, log.Format):
 		file.kind = logFile
-		file.hasLabels = lacksRequestRows && !frommetrics.IsFile(text)
+		file.isPrometheus = lacksRequestRows && !frommetrics.IsFile(text)
 		file.numTasks = log.Tasks
 		file.numCalls = log.Calls
 		file.lacksTimes = log.Untimed > 0
@@ -158,9 +158,9 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 		}
 	case err != nil && asCommandError(err).needsMatch():
 		file.kind = logFile
-		file.hasLabels = true
+		file.isPrometheus = true
 	case err == nil ||
-		s.executor.runJSON(ctx, c.withArgs("explain", file.path), &struct{}{}, nil) == nil:
+		s.executor.runJSON(ctx, cmd.withArgs("explain", file.path), &struct{}{}, nil) == nil:
 		file.kind = benchmarkFile
 	case isLaunchScript(text):
 		file.kind = scriptFile

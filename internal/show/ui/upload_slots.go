@@ -147,7 +147,7 @@ func (s *Server) uploadUpdates(v formValues) domUpdates {
 				lists.Filter(file.columns, func(name string) bool { return !slices.Contains(columns, name) })...)
 			chips = append(chips,
 				fileChip(slot.label, file.name, v.removalChanges(slot, id)),
-				g.If(file.hasLabels, h.Span(h.Hidden(""), h.Class("labelled"))),
+				g.If(file.isPrometheus, h.Span(h.Hidden(""), h.Class("labelled"))),
 			)
 		}
 		updates["file-"+slot.name] = chips
@@ -193,14 +193,14 @@ func (v formValues) removalChanges(slot uploadSlot, id string) url.Values {
 }
 
 // fileChip shows an input, whose name is "" if it is missing.
-func fileChip(label, name string, remove url.Values) g.Node {
+func fileChip(label, name string, removalChanges url.Values) g.Node {
 	return h.Div(h.Class("file"), h.Span(g.Text(label)),
 		h.B(
 			g.If(name == "", h.Class(styleBad)),
 			h.Title(name),
 			g.Text(cmp.Or(name, "missing")),
 		),
-		setFieldsButton("×", remove, h.Aria("label", "Remove "+cmp.Or(name, label))))
+		setFieldsButton("×", removalChanges, h.Aria("label", "Remove "+cmp.Or(name, label))))
 }
 
 // handleSaveLine stores a launch line under an id that the browser has generated, so that the address can name it at

@@ -75,7 +75,7 @@ func (w namedWorkload) exampleValues() url.Values {
 
 // workloadMenu renders the menu of namedWorkloads. It is no field: the script chooses the entry that the fields match,
 // and shows its source.
-func (f formRenderer) workloadMenu() g.Node {
+func (r formRenderer) workloadMenu() g.Node {
 	options := g.Map(namedWorkloads, func(w namedWorkload) g.Node {
 		return h.Option(h.Value(w.fieldValues().Encode()),
 			h.Data("examples", w.exampleValues().Encode()),
@@ -86,7 +86,7 @@ func (f formRenderer) workloadMenu() g.Node {
 		h.Data("source", "Choose a workload like yours, or enter your own lengths."),
 		g.Text("Custom lengths"),
 	)
-	return h.Div(f.visibilityAttrs(inputField),
+	return h.Div(r.visibilityAttrs(inputField),
 		h.Label(h.Span(g.Text("Workload")),
 			h.Select(h.ID("workload"), h.Aria("describedby", "source"), custom, options)),
 		h.P(h.ID("source"), h.Class("hint")))

@@ -21,18 +21,18 @@ type Sibling string
 // settingRef is a [Key] or a [Sibling].
 type settingRef interface{ path(nameScope) string }
 
-func (k Key) path(s nameScope) string {
+func (k Key) path(scope nameScope) string {
 	if k == This {
-		return cmp.Or(s.field, "the value")
+		return cmp.Or(scope.field, "the value")
 	}
-	return s.overridingKey(string(k))
+	return scope.overridingKey(string(k))
 }
 
-func (k Sibling) path(s nameScope) string {
-	if section, ok := strings.CutSuffix(cmp.Or(s.commonField, s.field), s.fieldInSection); ok {
-		return s.overridingKey(section + string(k))
+func (s Sibling) path(scope nameScope) string {
+	if section, ok := strings.CutSuffix(cmp.Or(scope.commonField, scope.field), scope.fieldInSection); ok {
+		return scope.overridingKey(section + string(s))
 	}
-	return string(k)
+	return string(s)
 }
 
 // Assignment stands for the words that give a setting a value, such as "--engine sglang" or "--set trace.spread=0".
@@ -45,7 +45,7 @@ type Assignment struct {
 func (k Key) To(value any) Assignment { return Assignment{k, value} }
 
 // To returns the assignment of a value to the setting.
-func (k Sibling) To(value any) Assignment { return Assignment{k, value} }
+func (s Sibling) To(value any) Assignment { return Assignment{s, value} }
 
 // Name is what a front end calls a setting.
 type Name struct {

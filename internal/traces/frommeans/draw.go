@@ -24,7 +24,7 @@ type sampledCall struct {
 	pauseMs                       float32 // after the call
 
 	inputTokens, outputTokens int32
-	prevPromptTokens          int32 // tokens of the previous prompt; −1 for the first call of a conversation
+	reusedTokens              int32 // tokens of the previous prompt; −1 for the first call of a conversation
 }
 
 // callSample is a sequence of calls, in which those of a conversation stand together.
@@ -97,7 +97,7 @@ func (t *Traffic) drawOnce(numCalls int, seed uint64, prefix string) (*callSampl
 const maxFitSteps = 60
 
 // hasConverged reports whether a fit can stop at a relative error.
-func hasConverged(err float64) bool { return math.Abs(err) < 0.001 }
+func hasConverged(relativeError float64) bool { return math.Abs(relativeError) < 0.001 }
 
 // fitOutputs scales the output lengths until they have the requested mean.
 func (s *callSample) fitOutputs() error {
@@ -191,10 +191,10 @@ func (s *callSample) formConversations(successorProbability, scale float64) (mea
 	var totalTokens, repeatedTokens, turn, prompt int
 	s.numConversations = 0
 	for i := range s.calls {
-		c := &s.calls[i]
-		added := scaledLength(scale, c.relativeAdded, maxPrompt-system)
+		call := &s.calls[i]
+		added := scaledLength(scale, call.relativeAdded, maxPrompt-system)
 
-		isFirstTurn := i == 0 || turn == maxTurns || float64(c.followUpDraw) >= successorProbability
+		isFirstTurn := i == 0 || turn == maxTurns || float64(call.followUpDraw) >= successorProbability
 		if isFirstTurn {
 			s.numConversations++
 			turn = 0
@@ -205,16 +205,16 @@ func (s *callSample) formConversations(successorProbability, scale float64) (mea
 		}
 
 		// The call repeats the full blocks of the previous prompt that leave room for its new tokens.
-		keptTokens := (min(prompt, maxPrompt-added) + s.ImageTokens) / blockSize * blockSize
+		reusedTokens := (min(prompt, maxPrompt-added) + s.ImageTokens) / blockSize * blockSize
 		prompt = min(prompt+added, maxPrompt)
 		turn++
 		totalTokens += prompt - system
 
-		c.inputTokens = int32(prompt + s.ImageTokens)
-		c.prevPromptTokens = -1
+		call.inputTokens = int32(prompt + s.ImageTokens)
+		call.reusedTokens = -1
 		if !isFirstTurn {
-			c.prevPromptTokens = int32(keptTokens)
-			repeatedTokens += max(0, keptTokens-system)
+			call.reusedTokens = int32(reusedTokens)
+			repeatedTokens += max(0, reusedTokens-system)
 		}
 	}
 

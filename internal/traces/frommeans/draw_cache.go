@@ -131,7 +131,7 @@ func (s *callSample) loopBytes() float64 {
 
 	var newTokens float64
 	for _, c := range s.calls {
-		newTokens += float64(int(c.inputTokens) - max(s.SystemPrompt, int(c.prevPromptTokens)))
+		newTokens += float64(int(c.inputTokens) - max(s.SystemPrompt, int(c.reusedTokens)))
 	}
 	return float64(nodeBytes*len(s.calls)) + blockIDBytes*newTokens/float64(s.blockSize()) + transform.KeptRoundsBytes
 }

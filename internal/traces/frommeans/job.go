@@ -13,31 +13,33 @@ import (
 )
 
 // IsJob reports whether the traffic is a batch job, whose requests are all there from the start.
-func IsJob(a *workload.Settings) bool { return a.Process == "burst" }
+func IsJob(arrivals *workload.Settings) bool { return arrivals.Process == "burst" }
 
 // DefaultsToFixedLengths reports whether the lengths are equal unless the user gives a spread. That is so in a batch
 // job and in a closed loop that a number of requests ends, as vllm bench serve has it with --num-prompts and
 // --max-concurrency.
-func DefaultsToFixedLengths(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
-	return IsJob(a) || isCountedLoop(a, w, limits)
+func DefaultsToFixedLengths(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+	return IsJob(arrivals) || isCountedLoop(arrivals, w, limits)
 }
 
 // IsBenchmark reports whether all requests of such a closed loop are drawn and measured, because a warm-up could use
 // them up. More than a run can draw are measured as a steady load.
-func IsBenchmark(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
-	return isCountedLoop(a, w, limits) && *limits.Requests <= maxCalls
+func IsBenchmark(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+	return isCountedLoop(arrivals, w, limits) && *limits.Requests <= maxCalls
 }
 
-func isCountedLoop(a *workload.Settings, w metrics.Window, limits workload.Limits) bool {
-	isTimed := a.Profile != nil || w != metrics.Window{}
-	return HasClients(a) && !isTimed && *cmp.Or(limits.Requests, new(0)) >= 1
+func isCountedLoop(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) bool {
+	isTimed := arrivals.Profile != nil || w != metrics.Window{}
+	return HasClients(arrivals) && !isTimed && *cmp.Or(limits.Requests, new(0)) >= 1
 }
 
 // HasClients reports whether a number of clients sets the load, each of which sends its requests back to back.
-func HasClients(a *workload.Settings) bool { return withoutPauses(a) && a.Rate == nil }
+func HasClients(arrivals *workload.Settings) bool {
+	return withoutPauses(arrivals) && arrivals.Rate == nil
+}
 
 // checkJob rejects a batch job whose size is not given by the limit on requests alone.
-func checkJob(a *workload.Settings, limits workload.Limits) error {
+func checkJob(arrivals *workload.Settings, limits workload.Limits) error {
 	var problems setting.Problems
 	calls := *cmp.Or(limits.Requests, new(0))
 	limit := usererr.Key("limits.requests")
@@ -46,13 +48,13 @@ func checkJob(a *workload.Settings, limits workload.Limits) error {
 		needsSize := usererr.Needs("a batch job (a burst of arrivals)", size).
 			Remedy("Add a size such as %s.", limit.To(1000)).
 			Advise("", "Or give a steady load instead, such as %s.", usererr.Key("arrival.rate").To(2))
-		problems.Add(invalid.Setting("arrival.process", a.Process, needsSize))
+		problems.Add(invalid.Setting("arrival.process", arrivals.Process, needsSize))
 	}
 
-	if a.Scale != nil {
+	if arrivals.Scale != nil {
 		conflict := usererr.Conflict(usererr.This, "a batch job without a trace").
 			Remedy("Remove it, and give the size of the job as %s.", limit)
-		problems.Add(invalid.Setting("arrival.scale", *a.Scale, conflict))
+		problems.Add(invalid.Setting("arrival.scale", *arrivals.Scale, conflict))
 	}
 	return problems.Err()
 }

@@ -25,29 +25,29 @@ const (
 )
 
 // minWindowS returns the shortest window for a rate in calls per second.
-func (t *Traffic) minWindowS(a *workload.Settings, rate float64) float64 {
+func (t *Traffic) minWindowS(arrivals *workload.Settings, rate float64) float64 {
 	if !t.MayRunBriefly {
 		return usualWindowS
 	}
-	return min(usualWindowS, t.ampleWindowS(a, rate))
+	return min(usualWindowS, t.ampleWindowS(arrivals, rate))
 }
 
 // ampleWindowS returns the time that holds both many conversations end to end and many calls.
-func (t *Traffic) ampleWindowS(a *workload.Settings, rate float64) float64 {
+func (t *Traffic) ampleWindowS(arrivals *workload.Settings, rate float64) float64 {
 	const (
 		manyConversations = 300
 		manyCalls         = 4 * minCalls
 	)
-	return max(manyConversations*t.conversationS(a), manyCalls/rate)
+	return max(manyConversations*t.conversationS(arrivals), manyCalls/rate)
 }
 
 // SuitsBriefRun reports whether a rate sends so many short requests that less than the usual window is enough.
-func (t *Traffic) SuitsBriefRun(a *workload.Settings) bool {
-	if t == nil || a.Rate == nil {
+func (t *Traffic) SuitsBriefRun(arrivals *workload.Settings) bool {
+	if t == nil || arrivals.Rate == nil {
 		return false
 	}
-	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
-	return t.ampleWindowS(a, rate) < usualWindowS
+	rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
+	return t.ampleWindowS(arrivals, rate) < usualWindowS
 }
 
 // A closed loop is measured for at least minTurns simulated turns of each slot, and minSlowCalls calls at that pace.
@@ -81,17 +81,17 @@ func checkRunSize(rate, endS float64) *usererr.Error {
 }
 
 // CheckLoad rejects arrival settings that do not say how much of the traffic there is.
-func CheckLoad(a *workload.Settings, limits workload.Limits) error {
+func CheckLoad(arrivals *workload.Settings, limits workload.Limits) error {
 	var problems setting.Problems
-	process := a.DrawnArrivals()
+	process := arrivals.DrawnArrivals()
 	switch {
-	case IsJob(a):
-		return checkJob(a, limits)
-	case process != nil && a.Rate == nil:
+	case IsJob(arrivals):
+		return checkJob(arrivals, limits)
+	case process != nil && arrivals.Rate == nil:
 		needsRate := usererr.Needs("traffic with sampled arrivals", usererr.This).
 			Remedy("Add the requests per second, such as %s.", usererr.This.To(2))
 		problems.Add(invalid.Setting("rate", "not set", needsRate))
-	case process == nil && a.Mode != workload.ModeConcurrency:
+	case process == nil && arrivals.Mode != workload.ModeConcurrency:
 		noLoad := usererr.Missing("load").
 			Remedy("Add the requests per second, the users or the parallel requests: %s, %s or %s.",
 				usererr.This.To(2),
@@ -103,8 +103,8 @@ func CheckLoad(a *workload.Settings, limits workload.Limits) error {
 }
 
 // withoutPauses reports whether slots send their calls back to back, as a benchmark does.
-func withoutPauses(a *workload.Settings) bool {
-	return a.Mode == workload.ModeConcurrency && a.Users == nil
+func withoutPauses(arrivals *workload.Settings) bool {
+	return arrivals.Mode == workload.ModeConcurrency && arrivals.Users == nil
 }
 
 // Sample returns calls without times. It stands for the traffic where the load is not known yet.
@@ -122,50 +122,50 @@ func (t *Traffic) sampleSize(calls float64) int {
 	return int(math.Ceil(max(calls, minCalls, minConversations*t.meanTurns())))
 }
 
-// Load returns the trace of a run with the valid arrival settings a. It changes a and w into those that play and
+// Load returns the trace of a run with the valid arrival settings a. It changes a and window into those that play and
 // measure this trace; what the user has set of the window stays. With keepAllTurns, no conversation is cut short at the
 // end. An open spread of t may be lowered.
-func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
-	scale := *cmp.Or(a.Scale, new(1.0))
-	if a.Rate != nil {
-		return t.loadAtRate(*a.Rate*scale, a, w, seed, keepAllTurns)
+func (t *Traffic) Load(arrivals *workload.Settings, window *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
+	scale := *cmp.Or(arrivals.Scale, new(1.0))
+	if arrivals.Rate != nil {
+		return t.loadAtRate(*arrivals.Rate*scale, arrivals, window, seed, keepAllTurns)
 	}
 
 	// Without a rate, the load is a closed loop. turnS is a rough estimate of a turn, whereas t.TurnS is simulated.
-	slots := float64(scale * float64(*cmp.Or(a.Users, a.Concurrency, a.MaxInFlight)))
+	slots := float64(scale * float64(*cmp.Or(arrivals.Users, arrivals.Concurrency, arrivals.MaxInFlight)))
 	turnS := t.callS()
-	if a.Users != nil {
+	if arrivals.Users != nil {
 		turnS += t.PauseS
 	}
 
-	minWindowS := t.minWindowS(a, slots/cmp.Or(t.TurnS, turnS))
+	minWindowS := t.minWindowS(arrivals, slots/cmp.Or(t.TurnS, turnS))
 	windowS := math.Ceil(max(minWindowS, minCalls*turnS/slots, t.TurnS*max(minTurns, minSlowCalls/slots)))
 	if slots == 1 && t.TurnS > 0 { // nothing queues, so more calls would only repeat the same times
 		windowS = math.Ceil(max(minWindowS, t.TurnS*minSlowCalls))
 	}
 
-	profile := *cmp.Or(a.Profile, &workload.Profile{})
+	profile := *cmp.Or(arrivals.Profile, &workload.Profile{})
 	switch {
 	case profile.DurationS != nil:
-	case a.Users != nil && warmUpConversations*t.TurnS > usersWarmUpS: // users begin inside their conversations
-		fillWindow(w, t.TurnS, windowS)
-	case a.Users != nil: // a population chooses its own warm-up
-		w.Seconds = cmp.Or(w.Seconds, &windowS)
+	case arrivals.Users != nil && warmUpConversations*t.TurnS > usersWarmUpS: // users begin inside their conversations
+		fillWindow(window, t.TurnS, windowS)
+	case arrivals.Users != nil: // a population chooses its own warm-up
+		window.Seconds = cmp.Or(window.Seconds, &windowS)
 	default:
 		// Slots send more than their fleet can serve in a usual time, so their calls take longer.
 		const slowdown = 4
 		const rampFactor = 2 // the slots open in the first half of the warm-up
 		profile.DurationS = new(fillWindow(
-			w, max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
+			window, max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
 	}
-	a.Profile = &profile
-	t.isStaggered = t.RampMs(a, w) > 0
+	arrivals.Profile = &profile
+	t.isStaggered = t.RampMs(arrivals, window) > 0
 
 	const maxLoopCalls = 50_000 // they stay in memory
 	loopTrace, err := t.closedLoopTrace(
 		t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)),
 		seed,
-		a.Users != nil,
+		arrivals.Users != nil,
 	)
 	return loopTrace, invalid.InSection("trace", err)
 }
@@ -173,15 +173,15 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, kee
 // RampMs returns the time over which the slots of a timed closed loop open, or 0 for any other load. Slots that open
 // together stay in step if their answers are equally long. a and w are as [Traffic.Load] has left them. A warm-up
 // that counts tasks could end before the last slot has opened, so it gets no ramp.
-func (t *Traffic) RampMs(a *workload.Settings, w *metrics.Window) float64 {
+func (t *Traffic) RampMs(arrivals *workload.Settings, w *metrics.Window) float64 {
 	warmUp := cmp.Or(w.WarmUp, &metrics.WarmUp{})
 	switch {
-	case !withoutPauses(a) || a.Capped() || a.Profile == nil || warmUp.Tasks != nil:
+	case !withoutPauses(arrivals) || arrivals.Capped() || arrivals.Profile == nil || warmUp.Tasks != nil:
 		return 0
 	case warmUp.Seconds != nil && *warmUp.Seconds > 0:
 		return 1000 * *warmUp.Seconds / 2
 	}
-	return 1000 * min(t.callS(), *a.Profile.DurationS/10)
+	return 1000 * min(t.callS(), *arrivals.Profile.DurationS/10)
 }
 
 // fillWindow sets the warm-up and the length of w if they are unset, and returns when the window ends.
@@ -194,25 +194,25 @@ func fillWindow(w *metrics.Window, conversationS, windowS float64) (endS float64
 
 // loadAtRate is [Traffic.Load] for a rate in calls per second.
 func (t *Traffic) loadAtRate(
-	rate float64, a *workload.Settings, w *metrics.Window, seed uint64, keepAllTurns bool,
+	rate float64, arrivals *workload.Settings, window *metrics.Window, seed uint64, keepAllTurns bool,
 ) (trace.Trace, error) {
-	timing := callTiming{hasPauses: !withoutPauses(a), untilMs: math.Inf(1)}
-	endS := t.fillWindowAtRate(w, a, rate)
+	timing := callTiming{hasPauses: !withoutPauses(arrivals), untilMs: math.Inf(1)}
+	endS := t.fillWindowAtRate(window, arrivals, rate)
 	if message := checkRunSize(rate, endS); message != nil {
-		return nil, invalid.Setting("arrival.rate", *a.Rate, message)
+		return nil, invalid.Setting("arrival.rate", *arrivals.Rate, message)
 	}
 
-	s, err := t.drawSample(t.sampleSize(rate*endS), seed)
+	sample, err := t.drawSample(t.sampleSize(rate*endS), seed)
 	if err != nil {
 		return nil, invalid.InSection("trace", err)
 	}
-	s.truncate(int(math.Ceil(rate * endS)))
+	sample.truncate(int(math.Ceil(rate * endS)))
 
 	// The arrival process starts conversations, so its rate is not that of the calls.
-	process := a.DrawnArrivals()
-	process.Rate = new(float64(s.numConversations) / endS)
-	a.Scale = new(1.0)
-	timing.startsMs, err = s.drawStartTimes(process, endS-*w.Seconds, endS, seed)
+	process := arrivals.DrawnArrivals()
+	process.Rate = new(float64(sample.numConversations) / endS)
+	arrivals.Scale = new(1.0)
+	timing.startsMs, err = sample.drawStartTimes(process, endS-*window.Seconds, endS, seed)
 	if err != nil {
 		return nil, invalid.InSection("arrival", err)
 	}
@@ -220,36 +220,36 @@ func (t *Traffic) loadAtRate(
 	if !keepAllTurns {
 		timing.untilMs = 1000 * endS
 	}
-	if a.Capped() { // the rate tells the driver that these arrivals wait for the slots
-		a.Rate = process.Rate
-		return s.toTrace(timing), nil
+	if arrivals.Capped() { // the rate tells the driver that these arrivals wait for the slots
+		arrivals.Rate = process.Rate
+		return sample.toTrace(timing), nil
 	}
 
 	// The trace now holds the start times, so the driver must not draw arrivals again.
-	a.Process = ""
-	a.Rate = nil
-	a.CV = nil
-	a.Smoothness = nil
-	return s.toTrace(timing), nil
+	arrivals.Process = ""
+	arrivals.Rate = nil
+	arrivals.CV = nil
+	arrivals.Smoothness = nil
+	return sample.toTrace(timing), nil
 }
 
 // fillWindowAtRate is [fillWindow] for a rate in calls per second.
-func (t *Traffic) fillWindowAtRate(w *metrics.Window, a *workload.Settings, rate float64) (endS float64) {
-	return fillWindow(w, t.warmUpConversationS(a, rate),
-		math.Ceil(max(t.minWindowS(a, rate), minCalls/rate)))
+func (t *Traffic) fillWindowAtRate(w *metrics.Window, arrivals *workload.Settings, rate float64) (endS float64) {
+	return fillWindow(w, t.warmUpConversationS(arrivals, rate),
+		math.Ceil(max(t.minWindowS(arrivals, rate), minCalls/rate)))
 }
 
 // warmUpConversationS returns the time of a conversation from which the warm-up at a rate follows. That warm-up takes at
 // least a fifth of the shortest window, which lets the batches of short calls fill.
-func (t *Traffic) warmUpConversationS(a *workload.Settings, rate float64) float64 {
-	minWarmUpS := t.minWindowS(a, rate) / 5
-	return max(minWarmUpS/warmUpConversations, t.conversationS(a))
+func (t *Traffic) warmUpConversationS(arrivals *workload.Settings, rate float64) float64 {
+	minWarmUpS := t.minWindowS(arrivals, rate) / 5
+	return max(minWarmUpS/warmUpConversations, t.conversationS(arrivals))
 }
 
 // conversationS returns the usual time of a conversation, with its pauses. A user pauses even after a single call.
-func (t *Traffic) conversationS(a *workload.Settings) float64 {
+func (t *Traffic) conversationS(arrivals *workload.Settings) float64 {
 	turnS := t.callS()
-	if a.Users != nil || (!withoutPauses(a) && t.repeatedFraction() > 0) {
+	if arrivals.Users != nil || (!withoutPauses(arrivals) && t.repeatedFraction() > 0) {
 		turnS += t.PauseS
 	}
 	return t.meanTurns() * turnS
@@ -257,14 +257,14 @@ func (t *Traffic) conversationS(a *workload.Settings) float64 {
 
 // WarmUpWithin returns a warm-up of 0 s if the default one at a rate would take over a quarter of a limited number of
 // requests, since mostly the end of the run would be measured. Otherwise, and if the run never reaches the limit, it returns nil.
-func (t *Traffic) WarmUpWithin(a *workload.Settings, w metrics.Window, limits workload.Limits) *metrics.WarmUp {
-	if a.Rate == nil || limits.Requests == nil {
+func (t *Traffic) WarmUpWithin(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) *metrics.WarmUp {
+	if arrivals.Rate == nil || limits.Requests == nil {
 		return nil
 	}
 
-	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
-	endsWithinLimit := rate*t.fillWindowAtRate(&w, a, rate) <= float64(*limits.Requests)
-	if endsWithinLimit || rate*warmUpConversations*t.warmUpConversationS(a, rate) <= float64(*limits.Requests)/4 {
+	rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
+	endsWithinLimit := rate*t.fillWindowAtRate(&w, arrivals, rate) <= float64(*limits.Requests)
+	if endsWithinLimit || rate*warmUpConversations*t.warmUpConversationS(arrivals, rate) <= float64(*limits.Requests)/4 {
 		return nil
 	}
 	return &metrics.WarmUp{Seconds: new(0.0)}
@@ -273,7 +273,7 @@ func (t *Traffic) WarmUpWithin(a *workload.Settings, w metrics.Window, limits wo
 // truncate keeps the first calls of a sample.
 func (s *callSample) truncate(numCalls int) {
 	for _, c := range s.calls[numCalls:] {
-		if c.prevPromptTokens < 0 {
+		if c.reusedTokens < 0 {
 			s.numConversations--
 		}
 	}
@@ -299,7 +299,7 @@ func (s *callSample) drawStartTimes(
 	// Count the conversations that supply the warm-up's part of the calls.
 	numInWarmUp := 0
 	for _, c := range s.calls[:int(float64(len(s.calls))*warmUpS/endS)] {
-		if c.prevPromptTokens < 0 {
+		if c.reusedTokens < 0 {
 			numInWarmUp++
 		}
 	}
@@ -362,8 +362,8 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 // ExplainShortfall gives the cause if a whole run at a rate has not built up its load, which is never a short
 // trace. A long queue holds the conversations up, so that they send fewer calls: that fleet is overloaded.
 // Otherwise its calls take far longer than the warm-up allows for.
-func ExplainShortfall(s *metrics.Summary) {
-	load := s.Load
+func ExplainShortfall(summary *metrics.Summary) {
+	load := summary.Load
 	if load.Reached || load.Level == 0 || load.Rate == nil {
 		return
 	}
@@ -375,19 +375,19 @@ func ExplainShortfall(s *metrics.Summary) {
 		advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds"))
 
 	// Either cause replaces the driver's, which blames the trace.
-	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool {
+	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool {
 		return f.Code == slowFindings[0].Code
 	})
 
-	mostlyWaits := 2*s.Latencies.TTFT.Mean > s.Latencies.E2E.Mean
-	if mostlyWaits && s.Strain() != metrics.KeptUp {
+	mostlyWaits := 2*summary.Latencies.TTFT.Mean > summary.Latencies.E2E.Mean
+	if mostlyWaits && summary.Strain() != metrics.KeptUp {
 		load.Reached = true
-		s.SetSaturated(
+		summary.SetSaturated(
 			"queueing delayed the later turns of the conversations, so requests arrived far below the requested rate",
-			s.Saturation.Growth)
+			summary.Saturation.Growth)
 		return
 	}
-	s.Findings.Join(slowFindings...)
+	summary.Findings.Join(slowFindings...)
 }
 
 // SpreadAdvice ends a finding about the longest prompts of assumed traffic.

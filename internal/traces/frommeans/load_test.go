@@ -75,7 +75,7 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 }
 
 func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
-	s := &callSample{calls: []sampledCall{{prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {prevPromptTokens: -1}, {}}, numConversations: 7}
+	s := &callSample{calls: []sampledCall{{reusedTokens: -1}, {}, {reusedTokens: -1}, {}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {}}, numConversations: 7}
 	s.truncate(8)
 	ms, err := s.drawStartTimes(&arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}, 10, 20, 1)
 	expect.NoError(t, err)

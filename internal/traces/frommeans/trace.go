@@ -29,7 +29,7 @@ func (s *callSample) conversations(timing *callTiming) iter.Seq2[int, []sampledC
 		rest := s.calls
 		for n := 0; len(rest) > 0; n++ {
 			turns := 1
-			for turns < len(rest) && rest[turns].prevPromptTokens >= 0 {
+			for turns < len(rest) && rest[turns].reusedTokens >= 0 {
 				turns++
 			}
 
@@ -138,14 +138,14 @@ func (s *sampleSource) Next() (*trace.Task, error) {
 		task.ReleaseMs = s.timing.startsMs[n]
 	}
 
-	for turn, c := range calls {
+	for turn, call := range calls {
 		node := trace.Node{
 			ID:           task.ID + "/" + strconv.Itoa(turn),
 			Session:      task.ID,
 			Kind:         trace.LLM,
 			Turn:         int32(turn),
-			InputTokens:  c.inputTokens,
-			OutputTokens: c.outputTokens,
+			InputTokens:  call.inputTokens,
+			OutputTokens: call.outputTokens,
 			Extends:      int32(turn - 1),
 		}
 		if s.Images > 0 {
@@ -153,12 +153,12 @@ func (s *sampleSource) Next() (*trace.Task, error) {
 		}
 
 		if turn == 0 {
-			node.Input = s.firstPrompt(int(c.inputTokens))
+			node.Input = s.firstPrompt(int(call.inputTokens))
 		} else {
-			node.Keep = c.prevPromptTokens
+			node.Keep = call.reusedTokens
 			node.Input = task.Nodes[turn-1].Input.Extend(
-				int(c.prevPromptTokens),
-				s.newTokens(int(c.inputTokens-c.prevPromptTokens), 0),
+				int(call.reusedTokens),
+				s.newTokens(int(call.inputTokens-call.reusedTokens), 0),
 			)
 			node.After = []trace.Edge{{
 				From:    int32(turn - 1),

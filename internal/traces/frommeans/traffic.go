@@ -211,7 +211,7 @@ func (t *Traffic) meanTurns() float64 { return 1 / (1 - t.repeatedFraction()) }
 func (t *Traffic) callS() float64 { return t.Output/40 + t.Prompt()/10_000 }
 
 // Finding states the assumptions of a run in which the fleet reused a fraction of the prompts' tokens.
-func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding {
+func (t *Traffic) Finding(arrivals *workload.Settings, reusedFraction float64) metrics.Finding {
 	lengths := "Lengths vary as much as their mean"
 	if t.Spread == 0 {
 		lengths = "Lengths are fixed"
@@ -224,13 +224,13 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	}
 
 	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
-	process := a.DrawnArrivals()
+	process := arrivals.DrawnArrivals()
 	ending := ""
 	var bursts advice.Advice
 	switch {
-	case a.Users != nil:
+	case arrivals.Users != nil:
 		lengths += fmt.Sprintf(", and each user has a mean think time of %s s", human.Short(t.PauseS))
-	case IsJob(a):
+	case IsJob(arrivals):
 		lengths += ", and all requests are there from the start"
 		if t.OpenSpread && t.Spread == 0 {
 			ending = " A job whose lengths vary takes longer, which trace.spread shows."
@@ -245,7 +245,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		lengths += ", and arrivals follow the process " + process.Process
 		ending = " Give your peak rate."
 	}
-	if withoutPauses(a) {
+	if withoutPauses(arrivals) {
 		pause = ""
 	}
 
@@ -262,8 +262,8 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	sharing := "No prompts share tokens."
 	if sources != nil {
 		sharing = strings.Join(sources, ", and ")
-		if !math.IsNaN(reused) {
-			sharing += fmt.Sprintf("; this fleet reused %.0f %%", 100*reused)
+		if !math.IsNaN(reusedFraction) {
+			sharing += fmt.Sprintf("; this fleet reused %.0f %%", 100*reusedFraction)
 		}
 		sharing += "."
 	}

@@ -59,7 +59,7 @@ func TestAPromptRepeatsTheWholeBlocksOfThePreviousOne(t *testing.T) {
 	mean, share := s.formConversations(0.5, 10)
 	var got [][2]int32
 	for _, c := range s.calls {
-		got = append(got, [2]int32{c.inputTokens, c.prevPromptTokens})
+		got = append(got, [2]int32{c.inputTokens, c.reusedTokens})
 	}
 	// The third would pass the limit, so it keeps at most 160 − 100 tokens.
 	expect.Same(t, "prompts and kept tokens", got, [][2]int32{{56, -1}, {106, 48}, {160, 48}, {160, -1}})
@@ -72,7 +72,7 @@ func TestAConversationEndsAfterThreeTimesItsMeanTurnsOrSixWithFixedLengths(t *te
 	for spread, want := range map[float64]int{1: 3*2 + 1, 0: 2 * (3*2 + 1)} {
 		s := &callSample{Traffic: &Traffic{Input: 1000, Cached: 0.5, Spread: spread}, calls: make([]sampledCall, 20)}
 		s.formConversations(0.5, 1)
-		expect.Same(t, spread, 1+slices.IndexFunc(s.calls[1:], func(c sampledCall) bool { return c.prevPromptTokens < 0 }), want)
+		expect.Same(t, spread, 1+slices.IndexFunc(s.calls[1:], func(c sampledCall) bool { return c.reusedTokens < 0 }), want)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestAnOpenSpreadIsLoweredOnlyIfTheContextLeavesItNoRoom(t *testing.T) {
 
 func TestTasksAreBuiltFromTheirCallsWithNewBlocksAfterTheSystemPrompt(t *testing.T) {
 	s := &callSample{Traffic: &Traffic{Input: 100, SystemPrompt: 40}, calls: []sampledCall{
-		{inputTokens: 49, outputTokens: 3, prevPromptTokens: -1, pauseMs: 7}, {inputTokens: 80, outputTokens: 1, prevPromptTokens: 48, pauseMs: 9}, {inputTokens: 48, outputTokens: 5, prevPromptTokens: -1}}}
+		{inputTokens: 49, outputTokens: 3, reusedTokens: -1, pauseMs: 7}, {inputTokens: 80, outputTokens: 1, reusedTokens: 48, pauseMs: 9}, {inputTokens: 48, outputTokens: 5, reusedTokens: -1}}}
 	made := s.toTrace(callTiming{hasPauses: true, hasFinalPause: true})
 	all, err := tasks.All(made)
 	expect.NoError(t, err)

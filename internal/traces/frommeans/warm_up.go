@@ -11,14 +11,14 @@ import (
 )
 
 // WarmUpS returns the warm-up that the traffic needs at a rate.
-func (t *Traffic) WarmUpS(a *workload.Settings) float64 {
-	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
-	return math.Ceil(warmUpConversations * t.warmUpConversationS(a, rate))
+func (t *Traffic) WarmUpS(arrivals *workload.Settings) float64 {
+	rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
+	return math.Ceil(warmUpConversations * t.warmUpConversationS(arrivals, rate))
 }
 
 // QuickWindowS returns the measured window of a benchmark on real servers whose length nobody chose. That is
 // five minutes, or as much more as slow traffic needs to show a steady load.
-func (t *Traffic) QuickWindowS(a *workload.Settings) float64 {
+func (t *Traffic) QuickWindowS(arrivals *workload.Settings) float64 {
 	const (
 		minConversationsPerSlot = 4
 		minConversationsAtRate  = 30
@@ -26,11 +26,11 @@ func (t *Traffic) QuickWindowS(a *workload.Settings) float64 {
 	)
 
 	neededS := minConversationsPerSlot * max(t.callS(), t.TurnS)
-	if a.Rate != nil {
-		rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
+	if arrivals.Rate != nil {
+		rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
 		neededS = minConversationsAtRate * t.meanTurns() / rate
-	} else if a.Users == nil { // users start inside their conversations, so a few calls of each suffice
-		slots := float64(*cmp.Or(a.Concurrency, a.MaxInFlight)) * *cmp.Or(a.Scale, new(1.0))
+	} else if arrivals.Users == nil { // users start inside their conversations, so a few calls of each suffice
+		slots := float64(*cmp.Or(arrivals.Concurrency, arrivals.MaxInFlight)) * *cmp.Or(arrivals.Scale, new(1.0))
 		queuedCallS := t.callS() * slots / smallBatch
 		neededS = max(neededS*t.meanTurns(), minConversationsPerSlot*queuedCallS)
 	}

@@ -59,8 +59,8 @@ func SaveWithRun(t trace.Trace, draft *rundir.Draft) error {
 
 // Read is the reverse of [Traffic.Write].
 func Read(r io.Reader) (*Traffic, error) {
-	t := &Traffic{}
-	header := fileHeader{Traffic: t}
+	traffic := &Traffic{}
+	header := fileHeader{Traffic: traffic}
 	decoder := json.NewDecoder(r)
 	if err := decoder.Decode(&header); err != nil || !header.isValid() {
 		return nil, usererr.New("line 1 is not the header of %s, version 1", schema).Remedy(restoreFile)
@@ -76,7 +76,7 @@ func Read(r io.Reader) (*Traffic, error) {
 				Remedy(restoreFile)
 		}
 		lastMs = row[0]
-		t.requests = append(t.requests,
+		traffic.requests = append(traffic.requests,
 			request{row[0], int32(row[1]), int32(row[2]), int32(row[3])},
 		)
 	}
@@ -85,7 +85,7 @@ func Read(r io.Reader) (*Traffic, error) {
 		return nil, usererr.New("line %d follows the last of the file's %d requests", header.Rows+2, header.Rows).
 			Remedy(restoreFile)
 	}
-	return t, nil
+	return traffic, nil
 }
 
 func inRange[N int | int64 | float64](n, low, high N) bool { return low <= n && n <= high }

@@ -104,12 +104,12 @@ func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 		return nil, errNoArrival
 	}
 
-	t := &Traffic{
+	traffic := &Traffic{
 		StepMs:   UsualStepMs(servers),
 		Queried:  totals.Queried > 0,
 		requests: make([]request, 0, numArrivals),
 	}
-	t.Servers, t.Ranks = peakFleetSize(servers)
+	traffic.Servers, traffic.Ranks = peakFleetSize(servers)
 
 	// Draw each server's lengths and arrival times. A server that has finished no request gets the fleet's mean
 	// lengths.
@@ -124,22 +124,22 @@ func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 				outputTokens: totals.Outputs.mean(totals.Finished),
 			}}
 		}
-		t.addRequests(rate.drawArrivals(servers[i].Steps, counts[i], random), finished, random)
+		traffic.addRequests(rate.drawArrivals(servers[i].Steps, counts[i], random), finished, random)
 	}
 
-	slices.SortStableFunc(t.requests, func(a, b request) int {
+	slices.SortStableFunc(traffic.requests, func(a, b request) int {
 		return cmp.Compare(a.arrivalMs, b.arrivalMs)
 	})
-	if err := t.moveArrivalsToGateway(gateway, random); err != nil {
+	if err := traffic.moveArrivalsToGateway(gateway, random); err != nil {
 		return nil, err
 	}
 
-	originMs := t.requests[0].arrivalMs
-	for i := range t.requests {
-		t.requests[i].arrivalMs -= originMs
+	originMs := traffic.requests[0].arrivalMs
+	for i := range traffic.requests {
+		traffic.requests[i].arrivalMs -= originMs
 	}
-	t.measureTimes(withGateway, originMs, totals.Outputs.Sum)
-	return t, nil
+	traffic.measureTimes(withGateway, originMs, totals.Outputs.Sum)
+	return traffic, nil
 }
 
 // addRequests gives the lengths of a server's finished requests to its arrivals, in order. A surplus of lengths belongs

@@ -25,13 +25,13 @@ func (l Lengths) mean(requests int) int32 { return clampedLength(l.Sum / float64
 
 // Extend adds more lengths, of which only the sum is known, to those of some requests. They get the same histogram,
 // with bounds that are widened towards their own mean.
-func (l *Lengths) Extend(requests, more int, sum float64) {
-	ratio := sum * float64(requests) / max(1, l.Sum*float64(more))
+func (l *Lengths) Extend(numOld, numNew int, sum float64) {
+	ratio := sum * float64(numOld) / max(1, l.Sum*float64(numNew))
 	l.Sum += sum
 	var numSeen, numAdded int
 	for _, b := range l.Buckets {
 		numSeen += b.Count
-		if n := (numSeen*more+requests/2)/max(1, requests) - numAdded; n > 0 {
+		if n := (numSeen*numNew+numOld/2)/max(1, numOld) - numAdded; n > 0 {
 			l.Buckets = append(l.Buckets, Bucket{
 				Above: math.Floor(b.Above * min(1, ratio)),
 				UpTo:  math.Ceil(b.UpTo * max(1, ratio)),
@@ -47,23 +47,23 @@ func clampedLength(length float64) int32 { return int32(max(1, min(math.Round(le
 // finishedRequests returns the requests that a server has finished, without their times.
 func finishedRequests(steps []Step, context int, random *arrival.Rand) (requests []request) {
 	var promptsLeft, outputsLeft float64 // a sample can fall between the updates of a sum and of its count
-	for _, s := range steps {
-		promptsLeft += s.Prompts.Sum
-		outputsLeft += s.Outputs.Sum
-		if s.Finished == 0 {
+	for _, step := range steps {
+		promptsLeft += step.Prompts.Sum
+		outputsLeft += step.Outputs.Sum
+		if step.Finished == 0 {
 			continue
 		}
 
-		s.Prompts.Sum = promptsLeft
-		s.Outputs.Sum = outputsLeft
-		outputs := s.Outputs.sample(
-			s.Finished,
+		step.Prompts.Sum = promptsLeft
+		step.Outputs.Sum = outputsLeft
+		outputs := step.Outputs.sample(
+			step.Finished,
 			context,
-			func(int) int { return context - int(s.Prompts.mean(s.Finished)) },
+			func(int) int { return context - int(step.Prompts.mean(step.Finished)) },
 			random,
 		)
-		prompts := s.Prompts.sample(
-			s.Finished,
+		prompts := step.Prompts.sample(
+			step.Finished,
 			context,
 			func(i int) int { return context - int(outputs[i]) },
 			random,

@@ -63,36 +63,36 @@ func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 	const sweepEvery = 1024 // requests, so that the list stays short
 	links := make([]prefixLink, len(t.requests))
 	var running minheap.Of[latestTurn]
-	var idle pausedConversations
-	var owed int64
+	var paused pausedConversations
+	var missingHits int64
 
-	for i, r := range t.requests {
-		for len(running) > 0 && running[0].endMs < r.arrivalMs {
+	for i, req := range t.requests {
+		for len(running) > 0 && running[0].endMs < req.arrivalMs {
 			ended := running.Pop()
-			idle = slices.Insert(idle, idle.searchByLength(ended.inputTokens), ended)
+			paused = slices.Insert(paused, paused.searchByLength(ended.inputTokens), ended)
 		}
 		if i%sweepEvery == 0 {
-			idle = slices.DeleteFunc(idle, func(old latestTurn) bool { return r.arrivalMs-old.endMs >= maxPauseMs })
+			paused = slices.DeleteFunc(paused, func(old latestTurn) bool { return req.arrivalMs-old.endMs >= maxPauseMs })
 		}
 
 		running.Push(latestTurn{
 			int32(i),
-			r.inputTokens,
-			r.arrivalMs + int64(t.TokenMs*float64(r.outputTokens)),
+			req.inputTokens,
+			req.arrivalMs + int64(t.TokenMs*float64(req.outputTokens)),
 		})
 
 		// The requests so far are owed the hit tokens that no link has supplied yet.
-		owed += int64(r.hitTokens)
-		if owed <= 0 {
+		missingHits += int64(req.hitTokens)
+		if missingHits <= 0 {
 			continue
 		}
-		if earlier, ok := idle.takeNearest(r); ok {
+		if earlier, ok := paused.takeNearest(req); ok {
 			links[i] = prefixLink{
 				sourceIndex: earlier.requestIndex,
-				numBlocks:   min(earlier.inputTokens, r.inputTokens-1) / blockSize,
+				numBlocks:   min(earlier.inputTokens, req.inputTokens-1) / blockSize,
 			}
 			links[earlier.requestIndex].isContinued = links[i].numBlocks > 0
-			owed -= int64(links[i].numBlocks * blockSize)
+			missingHits -= int64(links[i].numBlocks * blockSize)
 		}
 	}
 	return links
@@ -102,14 +102,14 @@ func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 func (t *Traffic) sharedPrefixLinks(blockSize int32) []prefixLink {
 	links := make([]prefixLink, len(t.requests))
 	random := arrival.NewRand(0, "rebuilt.prefix")
-	var owed int64
+	var missingHits int64
 	for i, r := range t.requests {
-		owed += int64(r.hitTokens)
+		missingHits += int64(r.hitTokens)
 		links[i] = prefixLink{
 			sourceIndex: int32(random.Below(uint64(t.Prefixes))),
-			numBlocks:   int32(min(owed, int64(r.inputTokens-1))) / blockSize,
+			numBlocks:   int32(min(missingHits, int64(r.inputTokens-1))) / blockSize,
 		}
-		owed -= int64(links[i].numBlocks * blockSize)
+		missingHits -= int64(links[i].numBlocks * blockSize)
 	}
 	return links
 }

@@ -31,11 +31,11 @@ const maxSampledPasses = 256
 // prompt tokens in one pass, then decodes until its first call ends. Experts use linear placement.
 func (r *Recording) Batches(ranks int) (batches []Batch, err error) {
 	sampler := batchSampler{Counter: r.Counter()}
-	for i, shares := range []*latency.RoutingProfile{r.Shares(), r.Curve(work.Recorded), r.Curve(work.Uniform)} {
-		shares, err = r.Probabilities(shares)
+	for i, profile := range []*latency.RoutingProfile{r.Shares(), r.Curve(work.Recorded), r.Curve(work.Uniform)} {
+		profile, err = r.Probabilities(profile)
 		if err == nil {
 			sampler.placements[i], err = r.Place(
-				r.Arrange(&latency.Experts{}, ranks, shares), ranks, shares)
+				r.Arrange(&latency.Experts{}, ranks, profile), ranks, profile)
 		}
 		if err != nil {
 			return nil, err
@@ -64,11 +64,11 @@ type batchSampler struct {
 	placements [3]*work.Placement // by the profile, the default curve, uniform
 }
 
-// addGroup adds the passes of a group of calls to b.
-func (s *batchSampler) addGroup(b *Batch, group []*recordedCall) error {
+// addGroup adds the passes of a group of calls to batch.
+func (s *batchSampler) addGroup(batch *Batch, group []*recordedCall) error {
 	steps := int32(1)
-	if b.Phase == "decode" {
-		steps = int32(maxSampledPasses - b.Passes)
+	if batch.Phase == "decode" {
+		steps = int32(maxSampledPasses - batch.Passes)
 		for _, c := range group {
 			steps = min(steps, c.OutputTokens-1)
 		}
@@ -78,7 +78,7 @@ func (s *batchSampler) addGroup(b *Batch, group []*recordedCall) error {
 		s.Reset()
 		for _, c := range group {
 			first, n := c.Keep, c.InputTokens-c.Keep
-			if b.Phase == "decode" {
+			if batch.Phase == "decode" {
 				first, n = c.InputTokens+step, 1
 			}
 			if err := s.Add(c.ID, first, n); err != nil {
@@ -89,19 +89,19 @@ func (s *batchSampler) addGroup(b *Batch, group []*recordedCall) error {
 			continue
 		}
 
-		b.Passes++
-		b.IDs.addToMean(PassLoad(s.placements[0], 0, 0, s.Counts), b.Passes)
-		for i, t := range []*LayerLoad{&b.Profile, &b.Lengths, &b.Uniform} {
-			t.addToMean(PassLoad(s.placements[i], s.Prefill, s.Decode, nil), b.Passes)
+		batch.Passes++
+		batch.IDs.addToMean(PassLoad(s.placements[0], 0, 0, s.Counts), batch.Passes)
+		for i, mean := range []*LayerLoad{&batch.Profile, &batch.Lengths, &batch.Uniform} {
+			mean.addToMean(PassLoad(s.placements[i], s.Prefill, s.Decode, nil), batch.Passes)
 		}
 	}
 	return nil
 }
 
-// addToMean updates the running mean t with the n-th value.
-func (t *LayerLoad) addToMean(value LayerLoad, n int) {
-	t.Distinct += (value.Distinct - t.Distinct) / float64(n)
-	t.Busiest += (value.Busiest - t.Busiest) / float64(n)
+// addToMean updates the running mean l with the n-th value.
+func (l *LayerLoad) addToMean(value LayerLoad, n int) {
+	l.Distinct += (value.Distinct - l.Distinct) / float64(n)
+	l.Busiest += (value.Busiest - l.Busiest) / float64(n)
 }
 
 // PassLoad returns the load of one pass. See [work.Placement.Loads] for the arguments.

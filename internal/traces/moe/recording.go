@@ -59,33 +59,33 @@ func Open(t trace.Trace) (*Recording, error) {
 // Close closes the files.
 func (r *Recording) Close() error { return r.file.Close() }
 
-func (r *Recording) addTask(t *trace.Task) error {
-	for i := range t.Nodes {
-		n := &t.Nodes[i]
-		if n.Kind != trace.LLM {
+func (r *Recording) addTask(task *trace.Task) error {
+	for i := range task.Nodes {
+		node := &task.Nodes[i]
+		if node.Kind != trace.LLM {
 			continue
 		}
 
-		c := &recordedCall{
+		call := &recordedCall{
 			Node: trace.Node{
-				ID:           n.ID,
-				InputTokens:  n.InputTokens,
-				OutputTokens: n.OutputTokens,
-				Keep:         n.Keep,
+				ID:           node.ID,
+				InputTokens:  node.InputTokens,
+				OutputTokens: node.OutputTokens,
+				Keep:         node.Keep,
 			},
 		}
-		if n.Extends >= 0 {
-			c.extends = r.callsByID[t.Nodes[n.Extends].ID]
+		if node.Extends >= 0 {
+			call.extends = r.callsByID[task.Nodes[node.Extends].ID]
 		}
-		r.calls, r.callsByID[n.ID] = append(r.calls, c), c
+		r.calls, r.callsByID[node.ID] = append(r.calls, call), call
 
 		// Every new position counts as a hole until addCall finds its ids.
-		r.Holes += int64(max(0, experts.Positions(n)-int(n.Keep)))
-		if n.Details == nil || n.Details.Experts == nil {
+		r.Holes += int64(max(0, experts.Positions(node)-int(node.Keep)))
+		if node.Details == nil || node.Details.Experts == nil {
 			continue
 		}
-		c.Details = &trace.Details{Experts: n.Details.Experts}
-		if err := r.addCall(c); err != nil {
+		call.Details = &trace.Details{Experts: node.Details.Experts}
+		if err := r.addCall(call); err != nil {
 			return err
 		}
 	}
@@ -93,8 +93,8 @@ func (r *Recording) addTask(t *trace.Task) error {
 }
 
 // addCall adds a call's positions after its shared prefix to the profile.
-func (r *Recording) addCall(c *recordedCall) error {
-	table, err := r.file.Own(&c.Node)
+func (r *Recording) addCall(call *recordedCall) error {
+	table, err := r.file.Own(&call.Node)
 	if err != nil {
 		return err
 	}
@@ -108,18 +108,18 @@ func (r *Recording) addCall(c *recordedCall) error {
 	}
 	if r.numStoredLayers*r.TopK == 0 {
 		return usererr.New("the expert ids of call %s are empty: they have %d layers, top %d",
-			c.ID, table.Layers, table.TopK).
+			call.ID, table.Layers, table.TopK).
 			Remedy("Record them again from a server with a mixture-of-experts model.")
 	}
 	if table.Layers != r.numStoredLayers || table.TopK != r.TopK {
 		return usererr.New("the expert ids of call %s have %d layers, top %d, but earlier calls have %d layers, top %d",
-			c.ID, table.Layers, table.TopK, r.numStoredLayers, r.TopK).
+			call.ID, table.Layers, table.TopK, r.numStoredLayers, r.TopK).
 			Remedy("Use a recording of a single model.")
 	}
 
 	for i := range table.Rows {
-		position, row := c.Details.Experts.From+int32(i), table.Row(i)
-		if position < c.Keep || row[0] == experts.Hole {
+		position, row := call.Details.Experts.From+int32(i), table.Row(i)
+		if position < call.Keep || row[0] == experts.Hole {
 			continue
 		}
 		r.Known++
@@ -127,7 +127,7 @@ func (r *Recording) addCall(c *recordedCall) error {
 
 		// Phase 0 is the prefill, and phase 1 the decode.
 		layers := r.counts[0]
-		if position >= c.InputTokens {
+		if position >= call.InputTokens {
 			layers = r.counts[1]
 		}
 		for l := range layers {

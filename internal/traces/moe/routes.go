@@ -98,37 +98,37 @@ type routedSink struct {
 }
 
 // Write stores the positions of each call that it does not inherit from the call that it extends.
-func (s *routedSink) Write(t *trace.Task) error {
-	t = t.Clone()
-	for i := range t.Nodes {
-		n := &t.Nodes[i]
-		if n.Kind != trace.LLM {
+func (s *routedSink) Write(task *trace.Task) error {
+	task = task.Clone()
+	for i := range task.Nodes {
+		node := &task.Nodes[i]
+		if node.Kind != trace.LLM {
 			continue
 		}
 
-		source := s.routes.callsByTokens[tokenKey(n)]
+		source := s.routes.callsByTokens[tokenKey(node)]
 		fullTable, err := s.routes.file.Whole(source.task, source.nodeIndex)
 		if err != nil {
 			return err
 		}
 
 		from := 0
-		if n.Extends >= 0 {
-			from = min(int(n.Keep), experts.Positions(&t.Nodes[n.Extends]), fullTable.Rows)
+		if node.Extends >= 0 {
+			from = min(int(node.Keep), experts.Positions(&task.Nodes[node.Extends]), fullTable.Rows)
 		}
 		newRows := fullTable.Slice(from, fullTable.Rows)
-		if err := s.writer.Add(n.ID, newRows); err != nil {
+		if err := s.writer.Add(node.ID, newRows); err != nil {
 			return err
 		}
 
-		n.Details = cmp.Or(n.Details, &trace.Details{})
-		n.Details.Experts = &trace.Experts{
-			Key:   n.ID,
+		node.Details = cmp.Or(node.Details, &trace.Details{})
+		node.Details.Experts = &trace.Experts{
+			Key:   node.ID,
 			From:  int32(from),
 			Holes: newRows.Holes(int32(from)),
 		}
 	}
-	return s.Sink.Write(t)
+	return s.Sink.Write(task)
 }
 
 // Close completes the expert file, and then the trace.

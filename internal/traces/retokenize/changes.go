@@ -26,8 +26,8 @@ func (c *changeSummary) add(other changeSummary) {
 const notableLoss = 0.1
 
 // notes says what was added to keep the work, and what was lost all the same.
-func (a *TaskStats) notes() (notes []string) {
-	c := &a.changes
+func (s *TaskStats) notes() (notes []string) {
+	c := &s.changes
 	add := func(applies bool, format string, args ...any) {
 		if applies {
 			notes = append(notes, fmt.Sprintf(format, args...))
@@ -41,12 +41,12 @@ func (a *TaskStats) notes() (notes []string) {
 		"the chat template does not write later system messages in their place: they are written as user messages")
 	add(c.systemMoved, "the chat template refuses later system messages: they are moved to the front, as a server does")
 	add(c.fillerTokens > 0, "%.0f %% of the output tokens are made-up words, in place of reasoning that the server hid",
-		percent(c.fillerTokens, a.TargetOutput))
-	add(a.Rewritten > 0,
+		percent(c.fillerTokens, s.TargetOutput))
+	add(s.Rewritten > 0,
 		"%d of %d later calls lose the end of their earlier context (%.1f %% of all prompt tokens): the template or the agent rewrites it",
-		a.Rewritten, a.Later, percent(c.rewrittenTokens, a.TargetInput))
+		s.Rewritten, s.Later, percent(c.rewrittenTokens, s.TargetInput))
 
-	lostInput, lostOutput := percent(c.lostInput, a.SourceInput), percent(c.lostOutput, a.SourceOutput)
+	lostInput, lostOutput := percent(c.lostInput, s.SourceInput), percent(c.lostOutput, s.SourceOutput)
 	add(lostInput >= 100*notableLoss,
 		"prompts lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the server added text, as for its own tools",
 		lostInput)

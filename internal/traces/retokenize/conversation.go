@@ -35,51 +35,51 @@ type conversation struct {
 // readConversation reconstructs a call's whole conversation. earlier holds the previous calls'
 // conversations. systemFirst moves later system messages of Anthropic's API to the front.
 func readConversation(n *trace.Node, earlier map[string]*conversation, systemFirst bool) (*conversation, error) {
-	c := &conversation{}
+	conv := &conversation{}
 	if n.Details != nil && len(n.Details.Messages) > 0 {
-		var dst any = c
+		var dst any = conv
 		if gjson.ParseBytes(n.Details.Messages).IsArray() {
-			dst = &c.Messages
+			dst = &conv.Messages
 		}
 		if json.Unmarshal(n.Details.Messages, dst) != nil {
 			return nil, usererr.New("messages is neither a list nor an object as reprise record writes it")
 		}
 	}
 
-	if err := c.extend(earlier[c.Extends]); err != nil {
+	if err := conv.extend(earlier[conv.Extends]); err != nil {
 		return nil, err
 	}
-	if len(c.Messages) == 0 && c.Prompt == "" {
+	if len(conv.Messages) == 0 && conv.Prompt == "" {
 		return nil, usererr.New("the call has no messages").
 			Remedy("Use a trace with text: a chat log, a trajectory or a recording without --redact.")
 	}
 
-	if err := c.translate(systemFirst); err != nil || c.Previous == "" {
-		return c, err
+	if err := conv.translateToChat(systemFirst); err != nil || conv.Previous == "" {
+		return conv, err
 	}
 
 	// The server prepended the previous call's conversation and reply, so do the same here.
-	previous := earlier[c.Previous]
+	previous := earlier[conv.Previous]
 	if previous == nil || previous.Reply == nil {
-		return nil, usererr.Invalid("messages.previous", c.Previous, "an earlier call of the task with text")
+		return nil, usererr.Invalid("messages.previous", conv.Previous, "an earlier call of the task with text")
 	}
-	numSystem, numPreviousSystem := numLeadingSystem(c.chat), numLeadingSystem(previous.chat)
-	system := c.chat[:numSystem]
-	if c.API == "messages" { // unlike a stored response, Anthropic's thread keeps its system prompt and tools
+	numSystem, numPreviousSystem := numLeadingSystem(conv.chat), numLeadingSystem(previous.chat)
+	system := conv.chat[:numSystem]
+	if conv.API == "messages" { // unlike a stored response, Anthropic's thread keeps its system prompt and tools
 		if numSystem == 0 {
 			system = previous.chat[:numPreviousSystem]
 		}
-		if c.chatTools == nil {
-			c.chatTools = previous.chatTools
+		if conv.chatTools == nil {
+			conv.chatTools = previous.chatTools
 		}
 	}
-	c.chat = slices.Concat(
+	conv.chat = slices.Concat(
 		system,
 		previous.chat[numPreviousSystem:],
 		[]json.RawMessage{previous.Reply},
-		c.chat[numSystem:],
+		conv.chat[numSystem:],
 	)
-	return c, nil
+	return conv, nil
 }
 
 // numLeadingSystem returns 1 if a chat starts with a system message, else 0.
@@ -113,8 +113,8 @@ func (c *conversation) extend(parent *conversation) error {
 	return nil
 }
 
-// translate fills in chat and chatTools.
-func (c *conversation) translate(systemFirst bool) (err error) {
+// translateToChat fills in chat and chatTools.
+func (c *conversation) translateToChat(systemFirst bool) (err error) {
 	messages, systemField := slices.Concat(c.System, c.Messages), json.RawMessage("null")
 	if c.API != "messages" && c.API != "responses" {
 		c.chat = messages

@@ -66,15 +66,15 @@ type taskConverter struct {
 
 // Task returns a retokenized copy of source, or nil if any of its calls is rejected.
 func (t *Target) Task(source *trace.Task) (*trace.Task, TaskStats) {
-	c := &taskConverter{
+	converter := &taskConverter{
 		Target: t, task: source.Clone(), stats: TaskStats{Task: source.ID},
 		conversationsByID: map[string]*conversation{}, nodeIndexByID: map[string]int32{}, memo: tokenize.Memo{},
 	}
 
-	stats := &c.stats
-	for i := range c.task.Nodes {
-		n := &c.task.Nodes[i]
-		c.rescaleEdges(n, source)
+	stats := &converter.stats
+	for i := range converter.task.Nodes {
+		n := &converter.task.Nodes[i]
+		converter.rescaleEdges(n, source)
 		if n.Kind != trace.LLM {
 			continue
 		}
@@ -82,7 +82,7 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, TaskStats) {
 		stats.Calls++
 		stats.SourceInput += int64(n.InputTokens)
 		stats.SourceOutput += int64(n.OutputTokens)
-		if reason, err := c.convertCall(int32(i)); err != nil {
+		if reason, err := converter.convertCall(int32(i)); err != nil {
 			message := usererr.Of(err)
 			stats.Refused = append(stats.Refused, RejectedCall{
 				Call:    n.ID,
@@ -97,7 +97,7 @@ func (t *Target) Task(source *trace.Task) (*trace.Task, TaskStats) {
 	if stats.Refused != nil {
 		return nil, *stats
 	}
-	return c.task, *stats
+	return converter.task, *stats
 }
 
 // rescaleEdges rescales output triggers to the same fraction of the new output length.
@@ -114,15 +114,15 @@ func (c *taskConverter) rescaleEdges(n *trace.Node, source *trace.Task) {
 
 // convertCall tokenizes node i. Prompt and output are tokenized separately, as on a server.
 func (c *taskConverter) convertCall(i int32) (reason string, err error) {
-	n := &c.task.Nodes[i]
-	conv, err := readConversation(n, c.conversationsByID, c.templateGaps.laterSystem == rejectedByTemplate)
+	node := &c.task.Nodes[i]
+	conv, err := readConversation(node, c.conversationsByID, c.templateGaps.laterSystem == rejectedByTemplate)
 	if err != nil {
 		return ReasonNoText, err
 	}
-	c.conversationsByID[n.ID] = conv
+	c.conversationsByID[node.ID] = conv
 
-	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
-	if err := cmp.Or(c.setInput(n, conv), c.setOutput(n, conv)); errors.Is(err, tokenize.ErrNoTemplate) {
+	recordedInput, recordedOutput := node.InputTokens, node.OutputTokens
+	if err := cmp.Or(c.setInput(node, conv), c.setOutput(node, conv)); errors.Is(err, tokenize.ErrNoTemplate) {
 		return ReasonTemplate, usererr.New("the model has no chat template").
 			Advise("",
 				"Put its chat_template.jinja into its folder, or run reprise trace retokenize with --template FILE.")
@@ -130,38 +130,38 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 		return ReasonTemplate, usererr.New("the chat template cannot render the call (%w)", err)
 	}
 
-	c.nodeIndexByID[n.ID] = i
-	dropSourceDetails(n.Details, n.OutputTokens)
-	c.stats.TargetInput += int64(n.InputTokens)
-	c.stats.TargetOutput += int64(n.OutputTokens)
-	c.stats.changes.lostInput += int64(max(0, recordedInput-n.InputTokens))
-	c.stats.changes.lostOutput += int64(max(0, recordedOutput-n.OutputTokens))
+	c.nodeIndexByID[node.ID] = i
+	dropSourceDetails(node.Details, node.OutputTokens)
+	c.stats.TargetInput += int64(node.InputTokens)
+	c.stats.TargetOutput += int64(node.OutputTokens)
+	c.stats.changes.lostInput += int64(max(0, recordedInput-node.InputTokens))
+	c.stats.changes.lostOutput += int64(max(0, recordedOutput-node.OutputTokens))
 
-	if n.OutputTokens == 0 {
+	if node.OutputTokens == 0 {
 		return ReasonEmptyOutput, usererr.New("the call has neither an output nor its length")
 	}
-	if totalTokens := int(n.InputTokens) + int(n.OutputTokens); c.Context > 0 && totalTokens > c.Context {
+	if totalTokens := int(node.InputTokens) + int(node.OutputTokens); c.Context > 0 && totalTokens > c.Context {
 		return ReasonContext, usererr.New("its %d tokens (prompt %d, output %d) exceed the context length of %d",
-			totalTokens, n.InputTokens, n.OutputTokens, c.Context)
+			totalTokens, node.InputTokens, node.OutputTokens, c.Context)
 	}
 	return "", nil
 }
 
 // setInput sets the prompt of a call.
-func (c *taskConverter) setInput(n *trace.Node, conv *conversation) error {
+func (c *taskConverter) setInput(node *trace.Node, conv *conversation) error {
 	ids, outputOf, err := c.tokenizePrompt(conv)
 	if err != nil {
 		return err
 	}
 
 	parentID := cmp.Or(outputOf, conv.Previous, conv.Extends)
-	if parentID == "" && n.Extends >= 0 {
-		parentID = c.task.Nodes[n.Extends].ID
+	if parentID == "" && node.Extends >= 0 {
+		parentID = c.task.Nodes[node.Extends].ID
 	}
 
-	n.Extends = -1
-	n.Keep = 0
-	n.Input = token.IDs(ids)
+	node.Extends = -1
+	node.Keep = 0
+	node.Input = token.IDs(ids)
 	if parentIndex, ok := c.nodeIndexByID[parentID]; ok {
 		parent := &c.task.Nodes[parentIndex]
 		context := tasks.Context(parent, parent.InputTokens+parent.OutputTokens)
@@ -179,14 +179,14 @@ func (c *taskConverter) setInput(n *trace.Node, conv *conversation) error {
 			c.stats.changes.rewrittenTokens += int64(context.Len() - keep)
 		}
 
-		n.Extends = parentIndex
-		n.Keep = int32(keep)
-		n.Input = context.Extend(keep, token.IDs(slices.Clone(ids)))
+		node.Extends = parentIndex
+		node.Keep = int32(keep)
+		node.Input = context.Extend(keep, token.IDs(slices.Clone(ids)))
 	} else if outputOf != "" {
 		return usererr.Invalid("output_of", outputOf, "an earlier call of the task")
 	}
 
-	n.InputTokens = int32(n.Input.Len())
+	node.InputTokens = int32(node.Input.Len())
 	return nil
 }
 
@@ -226,9 +226,9 @@ func (c *taskConverter) tokenizePrompt(conv *conversation) (ids []uint32, output
 }
 
 // setOutput sets the output of a call. Without a response the call keeps its length.
-func (c *taskConverter) setOutput(n *trace.Node, conv *conversation) (err error) {
+func (c *taskConverter) setOutput(node *trace.Node, conv *conversation) (err error) {
 	reply := gjson.ParseBytes(conv.Reply)
-	n.Output = nil
+	node.Output = nil
 	if reply.Type == gjson.Null {
 		return nil
 	}
@@ -236,17 +236,17 @@ func (c *taskConverter) setOutput(n *trace.Node, conv *conversation) (err error)
 	c.stats.hasToolCalls = c.stats.hasToolCalls || reply.Get("tool_calls.0").Exists()
 	text := reply.Get("content").Str
 	if conv.Prompt == "" {
-		text, err = c.renderOutput(n.ID, conv)
+		text, err = c.renderOutput(node.ID, conv)
 		if err != nil {
 			return err
 		}
-		if endsAtLimit(n.Details) && text != c.endOfTurn {
+		if endsAtLimit(node.Details) && text != c.endOfTurn {
 			text = strings.TrimSuffix(text, c.endOfTurn)
 		}
 	}
 
 	ids, err := c.model.EncodeContinuation(text)
-	n.Output, n.OutputTokens = token.IDs(ids), int32(len(ids))
+	node.Output, node.OutputTokens = token.IDs(ids), int32(len(ids))
 	return err
 }
 
@@ -268,23 +268,23 @@ func commonPrefixLen(s *token.Seq, ids []uint32) int {
 }
 
 // dropSourceDetails removes the details that hold for the source model only.
-func dropSourceDetails(d *trace.Details, outputTokens int32) {
-	d.Model = ""
-	if !endsAtLimit(d) {
-		d.Finish = ""
+func dropSourceDetails(details *trace.Details, outputTokens int32) {
+	details.Model = ""
+	if !endsAtLimit(details) {
+		details.Finish = ""
 	}
-	d.Accepted = nil
-	d.Experts = nil
-	if d.Recorded != nil {
-		d.Recorded.IDs = ""
-		d.Recorded.CachedTokens = 0
-		d.Recorded.CacheMiss = false
-		d.Recorded.AllOutputTokens = 0
+	details.Accepted = nil
+	details.Experts = nil
+	if details.Recorded != nil {
+		details.Recorded.IDs = ""
+		details.Recorded.CachedTokens = 0
+		details.Recorded.CacheMiss = false
+		details.Recorded.AllOutputTokens = 0
 	}
 
 	// Drop the sampling settings that name token ids, and raise the limits to fit the new output.
 	var fields []string
-	for key, v := range gjson.ParseBytes(d.Sampling).ForEach {
+	for key, v := range gjson.ParseBytes(details.Sampling).ForEach {
 		switch key.Str {
 		case "", "logit_bias", "stop_token_ids", "allowed_token_ids":
 		case "max_tokens", "max_completion_tokens", "max_output_tokens":
@@ -295,8 +295,8 @@ func dropSourceDetails(d *trace.Details, outputTokens int32) {
 		}
 	}
 
-	d.Sampling = nil
+	details.Sampling = nil
 	if fields != nil {
-		d.Sampling = json.RawMessage("{" + strings.Join(fields, ",") + "}")
+		details.Sampling = json.RawMessage("{" + strings.Join(fields, ",") + "}")
 	}
 }

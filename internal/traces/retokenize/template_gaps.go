@@ -28,16 +28,16 @@ const (
 )
 
 // probeTemplate finds a template's gaps by trying it.
-func probeTemplate(t *tokenize.Transcript) (g templateGaps) {
+func probeTemplate(transcript *tokenize.Transcript) (gaps templateGaps) {
 	const user = `{"role":"user","content":"question"}`
-	text, err := t.Prompt([]byte("["+user+"]"),
+	text, err := transcript.Prompt([]byte("["+user+"]"),
 		[]byte(`[{"function":{"name":"probe","description":"","parameters":{"type":"object","properties":{}}}}]`))
-	g.dropsTools = err != nil || !strings.Contains(text, "probe")
-	text, err = t.Output([]byte(`{"role":"assistant","reasoning":"probe","content":"answer"}`), nil)
-	g.dropsReasoning = err != nil || !strings.Contains(text, "probe")
+	gaps.dropsTools = err != nil || !strings.Contains(text, "probe")
+	text, err = transcript.Output([]byte(`{"role":"assistant","reasoning":"probe","content":"answer"}`), nil)
+	gaps.dropsReasoning = err != nil || !strings.Contains(text, "probe")
 
 	handlingOf := func(role string) messageHandling {
-		text, err := t.Prompt(
+		text, err := transcript.Prompt(
 			[]byte(`[{"role":"system","content":"t"},`+user+`,{"role":"`+role+`","content":"probe"},`+user+"]"),
 			nil,
 		)
@@ -51,9 +51,9 @@ func probeTemplate(t *tokenize.Transcript) (g templateGaps) {
 		}
 		return keptInPlace
 	}
-	g.laterSystem = handlingOf("system")
-	g.laterDeveloper = handlingOf("developer")
-	return g
+	gaps.laterSystem = handlingOf("system")
+	gaps.laterDeveloper = handlingOf("developer")
+	return gaps
 }
 
 func roleOf(m json.RawMessage) string { return gjson.GetBytes(m, "role").Str }

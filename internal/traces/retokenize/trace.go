@@ -33,31 +33,31 @@ type Result struct {
 // Trace converts a trace. It returns an error that lists the rejected calls, unless target.Reject is
 // set and at least one task remains.
 func Trace(source trace.Trace, target *Target) (*Result, error) {
-	r := &Result{source: source, target: target, report: *source.Report()}
-	r.report.Tasks = 0
-	r.report.Untimed = 0
-	r.report.FirstMs = 0
-	r.report.LastMs = 0
+	result := &Result{source: source, target: target, report: *source.Report()}
+	result.report.Tasks = 0
+	result.report.Untimed = 0
+	result.report.FirstMs = 0
+	result.report.LastMs = 0
 
 	err := trace.Each(source, func(t *trace.Task) error {
-		r.addTask(target.Task(t))
+		result.addTask(target.Task(t))
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	if r.LeftOut > 0 && (!target.Reject || r.report.Tasks == 0) {
-		return nil, r.rejectedCallsError()
+	if result.LeftOut > 0 && (!target.Reject || result.report.Tasks == 0) {
+		return nil, result.rejectedCallsError()
 	}
 
-	r.report.Calls = r.Total.Calls
-	r.report.InputTokens = r.Total.TargetInput
-	r.report.OutputTokens = r.Total.TargetOutput
+	result.report.Calls = result.Total.Calls
+	result.report.InputTokens = result.Total.TargetInput
+	result.report.OutputTokens = result.Total.TargetOutput
 	outdated := SharingNote(source)
-	r.report.Notes = slices.DeleteFunc(slices.Concat(r.report.Notes, r.notes()), func(note string) bool {
+	result.report.Notes = slices.DeleteFunc(slices.Concat(result.report.Notes, result.notes()), func(note string) bool {
 		return note == outdated
 	})
-	return r, nil
+	return result, nil
 }
 
 // SharingNote says what the tasks of a recording without token ids share until it is converted, or that a
@@ -82,9 +82,9 @@ func SharingNote(source trace.Trace) string {
 }
 
 // addTask counts a converted task, which is nil if it was rejected.
-func (r *Result) addTask(t *trace.Task, stats TaskStats) {
+func (r *Result) addTask(task *trace.Task, stats TaskStats) {
 	r.Accounts = append(r.Accounts, stats)
-	if t == nil {
+	if task == nil {
 		r.LeftOut++
 		return
 	}
@@ -98,23 +98,23 @@ func (r *Result) addTask(t *trace.Task, stats TaskStats) {
 	sum.hasToolCalls = sum.hasToolCalls || stats.hasToolCalls
 	sum.changes.add(stats.changes)
 
-	if math.IsNaN(t.ReleaseMs) {
+	if math.IsNaN(task.ReleaseMs) {
 		r.report.Untimed++
 	} else {
-		r.report.LastMs = t.ReleaseMs
+		r.report.LastMs = task.ReleaseMs
 		if r.report.Tasks == r.report.Untimed {
-			r.report.FirstMs = t.ReleaseMs
+			r.report.FirstMs = task.ReleaseMs
 		}
 	}
 	r.report.Tasks++
 
 	// Cache the tasks only as long as all of them fit.
-	for i := range t.Nodes {
-		if d := t.Nodes[i].Details; d != nil {
+	for i := range task.Nodes {
+		if d := task.Nodes[i].Details; d != nil {
 			r.messageBytes += len(d.Messages)
 		}
 	}
-	r.cachedTasks = append(r.cachedTasks, t)
+	r.cachedTasks = append(r.cachedTasks, task)
 	if r.messageBytes > maxCachedBytes {
 		r.cachedTasks = nil
 	}

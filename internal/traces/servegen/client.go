@@ -69,20 +69,20 @@ func readClient(path string, hash io.Writer) (*client, error) {
 
 func (c *client) readWindows(path string, text []byte) error {
 	var refusal trace.Refusal
-	h := table.FixedHeader(text, "start", "rate", "CV", "distribution", "shape", "scale")
+	header := table.FixedHeader(text, "start", "rate", "CV", "distribution", "shape", "scale")
 	for line, record := range table.Records(text) {
-		if line <= h.LastLine {
+		if line <= header.LastLine {
 			continue
 		}
-		switch f := c.addWindow(h, record); {
-		case f == nil:
+		switch fault := c.addWindow(header, record); {
+		case fault == nil:
 		case len(refusal.Faults) == 20:
 			refusal.More++
 		default:
-			f.File = path
-			f.Line = int32(line)
-			f.Value = strconv.Quote(f.Value)
-			refusal.Faults = append(refusal.Faults, f)
+			fault.File = path
+			fault.Line = int32(line)
+			fault.Value = strconv.Quote(fault.Value)
+			refusal.Faults = append(refusal.Faults, fault)
 		}
 	}
 
@@ -92,8 +92,8 @@ func (c *client) readWindows(path string, text []byte) error {
 	return nil
 }
 
-func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) {
-	cells, cellsErr := h.Cells(record, nil)
+func (c *client) addWindow(header *table.Header, record []byte) (fault *trace.Fault) {
+	cells, cellsErr := header.Cells(record, nil)
 	if cellsErr == nil && len(cells) == 0 {
 		return nil
 	} else if cellsErr != nil {
@@ -104,7 +104,7 @@ func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) 
 	}
 
 	parseNumber := func(i int, field string, low, high float64) float64 {
-		v, err := strconv.ParseFloat(h.Plain(cells[i]), 64)
+		v, err := strconv.ParseFloat(header.Plain(cells[i]), 64)
 		if fault == nil && (err != nil || !(v >= low && v <= high)) {
 			fault = &trace.Fault{
 				Field: field,

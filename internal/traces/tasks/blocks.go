@@ -21,18 +21,18 @@ type Blocks struct {
 
 // Of yields the index and the blocks of each call; they are valid until the next call. A
 // last, partial block counts only if the trace has an id for it.
-func (b *Blocks) Of(t *trace.Task) iter.Seq2[int, []uint64] {
+func (b *Blocks) Of(task *trace.Task) iter.Seq2[int, []uint64] {
 	return func(yield func(int, []uint64) bool) {
-		b.hashesByNode = append(b.hashesByNode[:0], make([][]uint64, len(t.Nodes))...)
-		b.lastChild = append(b.lastChild[:0], make([]int, len(t.Nodes))...)
-		for i := range t.Nodes {
-			if n := &t.Nodes[i]; n.Keep > 0 {
+		b.hashesByNode = append(b.hashesByNode[:0], make([][]uint64, len(task.Nodes))...)
+		b.lastChild = append(b.lastChild[:0], make([]int, len(task.Nodes))...)
+		for i := range task.Nodes {
+			if n := &task.Nodes[i]; n.Keep > 0 {
 				b.lastChild[n.Extends] = i
 			}
 		}
 
-		for i := range t.Nodes {
-			n := &t.Nodes[i]
+		for i := range task.Nodes {
+			n := &task.Nodes[i]
 			if n.Kind != trace.LLM {
 				continue
 			}
@@ -42,7 +42,7 @@ func (b *Blocks) Of(t *trace.Task) iter.Seq2[int, []uint64] {
 				s = s.Extend(s.Len(), n.Output)
 			}
 
-			hashes := b.appendMissing(b.inheritedBlocks(t, i), s)
+			hashes := b.appendMissing(b.inheritedBlocks(task, i), s)
 			b.scratch = hashes
 			if b.lastChild[i] > 0 {
 				b.hashesByNode[i], b.scratch = hashes, nil
@@ -78,14 +78,14 @@ func (b *Blocks) inheritedBlocks(t *trace.Task, i int) []uint64 {
 	return hashes
 }
 
-// appendMissing appends the blocks of s that hashes does not have yet.
-func (b *Blocks) appendMissing(hashes []uint64, s *token.Seq) []uint64 {
-	if s == nil {
+// appendMissing appends the blocks of seq that hashes does not have yet.
+func (b *Blocks) appendMissing(hashes []uint64, seq *token.Seq) []uint64 {
+	if seq == nil {
 		return hashes
 	}
 
 	start := 0 // first position of the leaf that the known blocks end in
-	for p := s; p != nil; {
+	for p := seq; p != nil; {
 		p, start = p.Parent()
 		if start <= len(hashes)*b.Size {
 			break
@@ -94,17 +94,17 @@ func (b *Blocks) appendMissing(hashes []uint64, s *token.Seq) []uint64 {
 
 	first := start / b.Size
 	if start == 0 {
-		hashes = s.Words(hashes[:0], b.Size)
+		hashes = seq.Words(hashes[:0], b.Size)
 	} else {
 		rest := token.Stream(1, start%b.Size) // stands in for the beginning of a known block
-		for _, l := range Pieces(nil, s, start) {
+		for _, l := range Pieces(nil, seq, start) {
 			rest = rest.Extend(rest.Len(), Seq(l))
 		}
 		hashes = append(hashes, rest.Words(nil, b.Size)[len(hashes)-first:]...)
 	}
 
 	// Append the last, partial block if the trace has an id for it.
-	if l := s.Leaf(); l.BlockSize == b.Size && l.Length%b.Size > 0 && (s.Len()-l.Length)%b.Size == 0 {
+	if l := seq.Leaf(); l.BlockSize == b.Size && l.Length%b.Size > 0 && (seq.Len()-l.Length)%b.Size == 0 {
 		hashes = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).
 			Words(hashes, b.Size)
 	}

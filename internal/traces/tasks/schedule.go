@@ -24,12 +24,12 @@ func Schedule(t *trace.Task, delays bool) []Interval { return ScheduleAt(t, dela
 func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
 	intervals := make([]Interval, len(t.Nodes))
 	for i := range t.Nodes {
-		n, startMs := &t.Nodes[i], 0.0
+		node, startMs := &t.Nodes[i], 0.0
 		if delays {
-			startMs = n.NotBeforeMs
+			startMs = node.NotBeforeMs
 		}
 
-		for _, e := range n.After {
+		for _, e := range node.After {
 			from := intervals[e.From]
 			ms := from.EndMs
 			if e.Trigger != trace.Completion { // a dispatch is output position 0
@@ -43,9 +43,9 @@ func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
 			startMs = max(startMs, ms)
 		}
 
-		ms, known := Duration(n)
+		ms, known := Duration(node)
 		if !known {
-			ms = float64(tpotMs * float64(n.OutputTokens))
+			ms = float64(tpotMs * float64(node.OutputTokens))
 		}
 		intervals[i] = Interval{startMs, startMs + ms}
 	}

@@ -46,7 +46,7 @@ func TestAPreambleIsSizedByTheCallInWhichItWeighsMost(t *testing.T) {
 	expect.Same(t, "its content", p.content().Len(), 200)
 
 	for want, other := range map[int]*preamble{7: {system: "ssssss", tools: "tx"}, 8: {system: "ssssss", tools: "ttt"}, 5: {system: "sssss", tools: "tt"}} {
-		expect.Same(t, other, commonBytes(p, other), want)
+		expect.Same(t, other, commonPrefixBytes(p, other), want)
 	}
 }
 

@@ -49,9 +49,9 @@ func (p *Pool) groupConversations() (conversations []conversation) {
 	if len(conversations) < len(p.tasks) {
 		p.findSharedPrefixes()
 		p.vocabularyByConversation = map[int][]uint32{}
-		for g, c := range conversations {
+		for i, c := range conversations {
 			if len(c) > 1 {
-				p.vocabularyByConversation[g] = p.conversationVocabulary(c)
+				p.vocabularyByConversation[i] = p.conversationVocabulary(c)
 			}
 		}
 	}
@@ -75,12 +75,12 @@ func (p *Pool) findPredecessors() []int {
 
 	for i, t := range p.tasks {
 		previous[i] = i
-		n := &t.Nodes[0]
-		if p.blockHasher == nil || len(t.Nodes) > 1 || n.Kind != trace.LLM {
+		call := &t.Nodes[0]
+		if p.blockHasher == nil || len(t.Nodes) > 1 || call.Kind != trace.LLM {
 			continue
 		}
 
-		hashes := p.blockHasher.OfPrompt(n.Input)
+		hashes := p.blockHasher.OfPrompt(call.Input)
 		var deepest users
 		numMatched := trie.Add(hashes, users{i, i, 1}, func(_ int, u *users) {
 			deepest = *u
@@ -94,12 +94,12 @@ func (p *Pool) findPredecessors() []int {
 		// A prompt looks like a next turn if it is longer than the candidate's, and repeats at least half of its
 		// blocks.
 		candidate := &p.tasks[deepest.last].Nodes[0]
-		grows := n.InputTokens > candidate.InputTokens && 2*numMatched >= numBlocks[deepest.last]
+		isNextTurn := call.InputTokens > candidate.InputTokens && 2*numMatched >= numBlocks[deepest.last]
 		forks[i] = forkPoint{deepest.first, numMatched}
-		if !grows {
+		if !isNextTurn {
 			numUnrelated[forks[i]]++
 		}
-		if n.Session == "" && (grows || deepest.count <= maxPrivateUses) {
+		if call.Session == "" && (isNextTurn || deepest.count <= maxPrivateUses) {
 			previous[i] = deepest.last
 		}
 	}

@@ -28,52 +28,52 @@ type cycleEntry struct{ call, position, laps int }
 
 // NewCycle arranges a trace that has calls, all of them independent.
 func NewCycle(t trace.Trace) (*Cycle, error) {
-	p, err := Load(t)
+	pool, err := Load(t)
 	if err != nil {
 		return nil, err
 	}
 
-	p.GivePreamblesContent()
-	p.groupConversations()
-	c := &Cycle{header: t.Header(), pool: p}
-	reuses := c.findReuse()
+	pool.GivePreamblesContent()
+	pool.groupConversations()
+	cycle := &Cycle{header: t.Header(), pool: pool}
+	reuses := cycle.findReuse()
 
-	demands := make([]demandVector, p.Len())
-	for i, task := range p.tasks {
+	demands := make([]demandVector, pool.Len())
+	for i, task := range pool.tasks {
 		n := &task.Nodes[0]
 		newTokens := float64(max(0, int(n.InputTokens)-reuses[i].tokens))
 		demands[i] = demandOf(float64(n.InputTokens), newTokens, float64(n.OutputTokens))
-		c.meanNewTokens += newTokens
+		cycle.meanNewTokens += newTokens
 
 		// Without any reuse, the content decides nothing and only takes time to copy.
-		if p.blockHasher != nil && c.reuseDistance == 0 {
+		if pool.blockHasher != nil && cycle.reuseDistance == 0 {
 			n.Input = nil
 		}
-		p.taskVocabulary(task) // so that copying writes nothing
+		pool.taskVocabulary(task) // so that copying writes nothing
 	}
-	c.meanNewTokens /= float64(len(demands))
+	cycle.meanNewTokens /= float64(len(demands))
 
 	convertToDeviations(demands)
-	bundles := c.bundleCalls(reuses, demands)
+	bundles := cycle.bundleCalls(reuses, demands)
 	balanceBundles(bundles)
 
 	// Lay the bundles out in turn. Each call keeps its distance from its bundle's first, and wraps around the round.
 	for _, b := range bundles {
-		start := len(c.entries)
+		start := len(cycle.entries)
 		for _, call := range b.taskIndexes {
 			position := start + call - b.taskIndexes[0]
-			c.entries = append(c.entries, cycleEntry{call, position % len(demands), position / len(demands)})
+			cycle.entries = append(cycle.entries, cycleEntry{call, position % len(demands), position / len(demands)})
 		}
 	}
-	slices.SortStableFunc(c.entries, func(a, b cycleEntry) int {
+	slices.SortStableFunc(cycle.entries, func(a, b cycleEntry) int {
 		return cmp.Compare(a.position, b.position)
 	})
 
-	c.prefixSums = make([]demandVector, len(demands))
-	for i, entry := range c.entries[:len(demands)-1] {
-		c.prefixSums[i+1] = c.prefixSums[i].plusScaled(1, demands[entry.call])
+	cycle.prefixSums = make([]demandVector, len(demands))
+	for i, entry := range cycle.entries[:len(demands)-1] {
+		cycle.prefixSums[i+1] = cycle.prefixSums[i].plusScaled(1, demands[entry.call])
 	}
-	return c, nil
+	return cycle, nil
 }
 
 // promptReuse is the part of a prompt that earlier calls had, and the last of them to have had all of it.
@@ -82,17 +82,17 @@ type promptReuse struct{ tokens, sourceCall int }
 // findReuse returns the reuse of each call, and sets c.reuseDistance.
 func (c *Cycle) findReuse() []promptReuse {
 	const coveredFraction = 0.95
-	p := c.pool
-	reuses := make([]promptReuse, p.Len())
-	if p.blockHasher == nil {
+	pool := c.pool
+	reuses := make([]promptReuse, pool.Len())
+	if pool.blockHasher == nil {
 		return reuses
 	}
 
 	var lastUsers tasks.Trie[int]
-	hitsByDistance, totalHits := make([]int, p.Len()), 0
-	for i, task := range p.tasks {
-		for _, hashes := range p.blockHasher.Of(task) {
-			reuses[i].tokens = p.blockHasher.Size * lastUsers.Add(hashes, i, func(blocks int, last *int) {
+	hitsByDistance, totalHits := make([]int, pool.Len()), 0
+	for i, task := range pool.tasks {
+		for _, hashes := range pool.blockHasher.Of(task) {
+			reuses[i].tokens = pool.blockHasher.Size * lastUsers.Add(hashes, i, func(blocks int, last *int) {
 				hitsByDistance[i-*last] += blocks
 				totalHits += blocks
 				reuses[i].sourceCall = *last
@@ -112,23 +112,23 @@ func (c *Cycle) findReuse() []promptReuse {
 // first prompt, as questions about one document do, up to a number at which a further miss matters little.
 func (c *Cycle) bundleCalls(reuses []promptReuse, deviations []demandVector) (bundles []*taskBundle) {
 	const minReusedFraction, maxConversations = 0.5, 32
-	p := c.pool
+	pool := c.pool
 	byConversation := map[int]*taskBundle{}
-	for i, task := range p.tasks {
-		b := byConversation[p.conversationByTask[i]]
-		if b == nil || c.reuseDistance == 0 {
+	for i, task := range pool.tasks {
+		bundle := byConversation[pool.conversationByTask[i]]
+		if bundle == nil || c.reuseDistance == 0 {
 			related := reuses[i].tokens > int(minReusedFraction*float64(task.Nodes[0].InputTokens))
-			b = byConversation[p.conversationByTask[reuses[i].sourceCall]]
-			if !related || b.numConversations == maxConversations {
-				b = &taskBundle{}
-				bundles = append(bundles, b)
+			bundle = byConversation[pool.conversationByTask[reuses[i].sourceCall]]
+			if !related || bundle.numConversations == maxConversations {
+				bundle = &taskBundle{}
+				bundles = append(bundles, bundle)
 			}
-			b.numConversations++
-			byConversation[p.conversationByTask[i]] = b
+			bundle.numConversations++
+			byConversation[pool.conversationByTask[i]] = bundle
 		}
 
-		b.taskIndexes = append(b.taskIndexes, i)
-		b.deviation = b.deviation.plusScaled(1, deviations[i])
+		bundle.taskIndexes = append(bundle.taskIndexes, i)
+		bundle.deviation = bundle.deviation.plusScaled(1, deviations[i])
 	}
 	return bundles
 }
@@ -164,8 +164,8 @@ func (c *Cycle) Stretch(slots, warmUp, measured int) trace.Trace {
 		call, _ := callAt(i)
 		addToReport(&report, c.pool.tasks[call], 1)
 	}
-	for _, b := range inFlight {
-		report.OutputTokens -= int64(b.generatedTokens)
+	for _, call := range inFlight {
+		report.OutputTokens -= int64(call.generatedTokens)
 	}
 
 	return &tasks.Derived{Head: c.header, Counts: report, Open: func() (trace.Source, error) {

@@ -71,13 +71,13 @@ type deepener struct {
 	factor        int32
 }
 
-func (d deepener) deepenNode(n *trace.Node) {
-	if n.Input == nil {
-		n.InputTokens *= d.factor
+func (d deepener) deepenNode(node *trace.Node) {
+	if node.Input == nil {
+		node.InputTokens *= d.factor
 		return
 	}
 
-	added := tasks.Pieces(nil, n.Input, int(n.Keep))
+	added := tasks.Pieces(nil, node.Input, int(node.Keep))
 	for k := range added {
 		l := &added[k]
 		l.Length *= int(d.factor)
@@ -88,10 +88,10 @@ func (d deepener) deepenNode(n *trace.Node) {
 		}
 	}
 
-	if n.Keep > 0 {
-		n.Keep = d.mapPosition(n.Extends, n.Keep)
+	if node.Keep > 0 {
+		node.Keep = d.mapPosition(node.Extends, node.Keep)
 	}
-	tasks.SetPrompt(d.after, n, added)
+	tasks.SetPrompt(d.after, node, added)
 }
 
 // mapPosition maps a position in the old context of a node to the new one.

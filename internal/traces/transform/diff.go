@@ -41,7 +41,7 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 		return nil, err
 	}
 
-	d := &Difference{
+	diff := &Difference{
 		Header:  headerChanges(a.Header(), b.Header()),
 		OnlyA:   []string{},
 		OnlyB:   []string{},
@@ -61,20 +61,20 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 	err = trace.Each(b, func(t *trace.Task) error {
 		other := unmatched[t.ID]
 		if other == nil {
-			d.OnlyB = append(d.OnlyB, t.ID)
+			diff.OnlyB = append(diff.OnlyB, t.ID)
 			return nil
 		}
 		delete(unmatched, t.ID)
-		d.compareTask(t.ID, printerA.lines(other), printerB.lines(t))
+		diff.compareTask(t.ID, printerA.lines(other), printerB.lines(t))
 		return errors.Join(printerA.err, printerB.err)
 	})
 
 	for _, t := range tasksOfA {
 		if unmatched[t.ID] != nil {
-			d.OnlyA = append(d.OnlyA, t.ID)
+			diff.OnlyA = append(diff.OnlyA, t.ID)
 		}
 	}
-	return d, err
+	return diff, err
 }
 
 // headerChanges compares two headers, ignoring Source.

@@ -31,7 +31,7 @@ type Part struct {
 const minutesPerHour = 60
 
 // NewExcerpt reads a log twice. minuteMs is the time of the log that a run plays in a minute.
-func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
+func NewExcerpt(t trace.Trace, stride int, minuteMs float64) (*Excerpt, error) {
 	report := t.Report()
 	minuteOf := func(task *trace.Task) int { return int((task.ReleaseMs - report.FirstMs) / minuteMs) }
 	tokensByMinute := make([]float64, int((report.LastMs-report.FirstMs)/minuteMs)+1)
@@ -68,8 +68,8 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 			}
 			firstMinuteBySession[key] = minute
 		}
-		if isSampled(minute, every) {
-			tasks.ShiftTimes(task, float64(float64(minute/every-minute)*minuteMs))
+		if isSampled(minute, stride) {
+			tasks.ShiftTimes(task, float64(float64(minute/stride-minute)*minuteMs))
 			sample = append(sample, task.Clone())
 		}
 		return nil
@@ -85,11 +85,11 @@ func NewExcerpt(t trace.Trace, every int, minuteMs float64) (*Excerpt, error) {
 }
 
 // JobExcerpt returns the excerpt of a batch job, which is a sample of one task of every so many.
-func JobExcerpt(t trace.Trace, every int) (*Excerpt, error) {
+func JobExcerpt(t trace.Trace, stride int) (*Excerpt, error) {
 	var sample []*trace.Task
 	seen := 0
 	err := trace.Each(t, func(task *trace.Task) error {
-		if isSampled(seen, every) {
+		if isSampled(seen, stride) {
 			sample = append(sample, task.Clone())
 		}
 		seen++
@@ -103,9 +103,9 @@ func partOf(t trace.Trace, selected []*trace.Task, fraction float64) Part {
 }
 
 // isSampled picks one number of every so many. Its place changes, so that it keeps in step with no periodic job.
-func isSampled(number, every int) bool {
-	_, place := math.Modf(float64(goldenFraction * float64(number/every)))
-	return number%every == int(place*float64(every))
+func isSampled(number, stride int) bool {
+	_, place := math.Modf(float64(goldenFraction * float64(number/stride)))
+	return number%stride == int(place*float64(stride))
 }
 
 // sumOfFirst adds up the tokens of at most so many minutes.

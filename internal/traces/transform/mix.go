@@ -32,31 +32,31 @@ type MixOptions struct {
 // Mix merges traces by time. A name used in several traces is prefixed with its trace's label. The
 // report has files and notes only.
 func Mix(traces []trace.Trace, labels []string, o MixOptions) (trace.Trace, error) {
-	m := &mixedTrace{traces: traces, ownerByName: map[uint64]int{}, MixOptions: o}
-	m.Open = m.open
-	if err := m.mergeHeaders(labels); err != nil {
+	mixed := &mixedTrace{traces: traces, ownerByName: map[uint64]int{}, MixOptions: o}
+	mixed.Open = mixed.open
+	if err := mixed.mergeHeaders(labels); err != nil {
 		return nil, err
 	}
 
 	distinct := len(slices.Compact(slices.Sorted(slices.Values(labels)))) == len(labels)
 	for i := range traces {
-		m.namePrefixes = append(m.namePrefixes, labels[i]+":")
+		mixed.namePrefixes = append(mixed.namePrefixes, labels[i]+":")
 		if !distinct {
-			m.namePrefixes[i] = fmt.Sprintf("file%d:", i+1)
+			mixed.namePrefixes[i] = fmt.Sprintf("file%d:", i+1)
 		}
 	}
 
 	for i, t := range traces {
-		if err := trace.Each(t, func(task *trace.Task) error { m.noteNames(i, task); return nil }); err != nil {
+		if err := trace.Each(t, func(task *trace.Task) error { mixed.noteNames(i, task); return nil }); err != nil {
 			return nil, err
 		}
-		m.Counts.Notes = append(m.Counts.Notes, t.Report().RemarksOn(labels[i])...)
+		mixed.Counts.Notes = append(mixed.Counts.Notes, t.Report().RemarksOn(labels[i])...)
 		for _, f := range t.Report().Files {
-			f.Mark = m.namePrefixes[i] + f.Mark
-			m.Counts.Files = append(m.Counts.Files, f)
+			f.Mark = mixed.namePrefixes[i] + f.Mark
+			mixed.Counts.Files = append(mixed.Counts.Files, f)
 		}
 	}
-	return m, nil
+	return mixed, nil
 }
 
 // noteNames records which trace uses each name. A name that already looks prefixed, as after an
@@ -146,23 +146,23 @@ func ifSame(a, b string) string {
 }
 
 // adaptTask rewrites a task of trace i for the mix.
-func (m *mixedTrace) adaptTask(i int, t *trace.Task) {
-	tasks.ClearMeasurements(t)
+func (m *mixedTrace) adaptTask(i int, task *trace.Task) {
+	tasks.ClearMeasurements(task)
 	if m.Aligned {
-		tasks.ShiftTimes(t, -m.traces[i].Report().FirstMs)
+		tasks.ShiftTimes(task, -m.traces[i].Report().FirstMs)
 	}
 
-	for k := range t.Nodes {
-		if d := t.Nodes[k].Details; d != nil && d.Experts != nil {
+	for k := range task.Nodes {
+		if d := task.Nodes[k].Details; d != nil && d.Experts != nil {
 			d.Experts = new(*d.Experts)
 			d.Experts.Key = m.namePrefixes[i] + d.Experts.Key
 		}
 		if m.Apart {
-			m.reblock(i, &t.Nodes[k])
+			m.reblock(i, &task.Nodes[k])
 		}
 	}
 
-	rewriteTask(t, func(name string) string {
+	rewriteTask(task, func(name string) string {
 		if m.ownerByName[token.Identity(name)] < 0 {
 			return m.namePrefixes[i] + name
 		}
@@ -171,34 +171,34 @@ func (m *mixedTrace) adaptTask(i int, t *trace.Task) {
 }
 
 // reblock splits a call's new tokens into blocks of the mix's size, with ids unique to trace i.
-func (m *mixedTrace) reblock(i int, n *trace.Node) {
-	pieces := tasks.Pieces(nil, n.Input, int(n.Keep))
+func (m *mixedTrace) reblock(i int, node *trace.Node) {
+	pieces := tasks.Pieces(nil, node.Input, int(node.Keep))
 	if len(pieces) == 0 || pieces[0].BlockIDs == nil {
 		return
 	}
 
-	l := pieces[0]
+	leaf := pieces[0]
 	size := m.Head.BlockSize
-	newTokens := int(n.InputTokens - n.Keep)
+	newTokens := int(node.InputTokens - node.Keep)
 	ids, scope :=
 		make([]uint64, (newTokens+size-1)/size),
-		tasks.BlockID(uint64(i), l.Scope)
+		tasks.BlockID(uint64(i), leaf.Scope)
 	for k := range ids {
-		id := token.Identity(n.ID) // identifies a tail without ids
-		if offset := k * size; offset < l.Length {
-			id = l.BlockIDs[offset/l.BlockSize]
+		id := token.Identity(node.ID) // identifies a tail without ids
+		if offset := k * size; offset < leaf.Length {
+			id = leaf.BlockIDs[offset/leaf.BlockSize]
 		}
-		ids[k] = tasks.BlockID(scope+uint64(k*size%l.BlockSize), id)
+		ids[k] = tasks.BlockID(scope+uint64(k*size%leaf.BlockSize), id)
 	}
 
-	n.Input = n.Input.Extend(
-		int(n.Keep),
+	node.Input = node.Input.Extend(
+		int(node.Keep),
 		token.Blocks(ids, size, newTokens, token.Identity("mix")),
 	)
-	if n.Output != nil && n.Output.Leaf().BlockIDs != nil {
-		n.Output = trace.BlockOutput(
-			tasks.BlockID(scope, n.Output.Leaf().BlockIDs[0]),
-			n.Output.Len(),
+	if node.Output != nil && node.Output.Leaf().BlockIDs != nil {
+		node.Output = trace.BlockOutput(
+			tasks.BlockID(scope, node.Output.Leaf().BlockIDs[0]),
+			node.Output.Len(),
 			token.Identity("mix"),
 		)
 	}

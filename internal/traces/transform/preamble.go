@@ -43,9 +43,9 @@ func (p *preamble) commonTokens() int {
 	return p.totalTokens() * p.commonBytes / (len(p.system) + len(p.tools))
 }
 
-// commonBytes returns the length of the text with which two preambles begin. Chat templates differ in
+// commonPrefixBytes returns the length of the text with which two preambles begin. Chat templates differ in
 // where they put the tools, so these count only after the same system prompt.
-func commonBytes(a, b *preamble) int {
+func commonPrefixBytes(a, b *preamble) int {
 	x := a.system
 	y := b.system
 	n := 0
@@ -68,9 +68,9 @@ type callOpening struct {
 }
 
 // readOpening reads the field `messages` of a call. earlier holds the task's previous calls by id.
-func readOpening(n *trace.Node, earlier map[string]callOpening) (o callOpening) {
+func readOpening(n *trace.Node, earlier map[string]callOpening) (opening callOpening) {
 	if n.Kind != trace.LLM || n.Details == nil || n.Details.Messages == nil {
-		return o
+		return opening
 	}
 
 	text := gjson.ParseBytes(n.Details.Messages)
@@ -80,26 +80,26 @@ func readOpening(n *trace.Node, earlier map[string]callOpening) (o callOpening) 
 	}
 
 	// A call inherits the system prompt and the tools of the call that it extends, unless it has its own.
-	o = earlier[text.Get("extends").Str]
+	opening = earlier[text.Get("extends").Str]
 	if system := text.Get("system"); system.Exists() {
-		o.system = listText(system)
+		opening.system = listText(system)
 	}
 	if tools := text.Get("tools"); tools.Exists() {
-		o.tools = listText(tools)
+		opening.tools = listText(tools)
 	}
 
-	o.totalBytes = 0
+	opening.totalBytes = 0
 	if text.Get("keep").Int() > 0 || text.Get("previous").Str != "" {
-		return o
+		return opening
 	}
-	o.totalBytes = len(o.system) + len(o.tools) + len(messages.Raw)
+	opening.totalBytes = len(opening.system) + len(opening.tools) + len(messages.Raw)
 	if !text.Get("system").Exists() {
 		if first := leadingSystem(messages); first != "" {
-			o.totalBytes -= len(o.system)
-			o.system = first
+			opening.totalBytes -= len(opening.system)
+			opening.system = first
 		}
 	}
-	return o
+	return opening
 }
 
 // listText returns the text of a list, or "" if it is empty.
@@ -133,8 +133,8 @@ func (s preambleSet) addTask(t *trace.Task) []*preamble {
 	var earlier map[string]callOpening
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		o := readOpening(n, earlier)
-		if o.system == "" && o.tools == "" {
+		opening := readOpening(n, earlier)
+		if opening.system == "" && opening.tools == "" {
 			continue
 		}
 
@@ -142,14 +142,14 @@ func (s preambleSet) addTask(t *trace.Task) []*preamble {
 			byNode = make([]*preamble, len(t.Nodes))
 			earlier = map[string]callOpening{}
 		}
-		earlier[n.ID] = o
+		earlier[n.ID] = opening
 
-		key := [2]string{o.system, o.tools}
+		key := [2]string{opening.system, opening.tools}
 		if s[key] == nil {
-			s[key] = &preamble{system: o.system, tools: o.tools, maxTokens: int(n.InputTokens)}
+			s[key] = &preamble{system: opening.system, tools: opening.tools, maxTokens: int(n.InputTokens)}
 		}
 		byNode[i] = s[key]
-		byNode[i].refineEstimate(n, o)
+		byNode[i].refineEstimate(n, opening)
 	}
 	return byNode
 }
@@ -220,7 +220,7 @@ func (p *Pool) comparePreambles() {
 func commonWithOthers(sorted []*preamble, i, step int) int {
 	for k := i + step; k >= 0 && k < len(sorted); k += step {
 		if sorted[k].owner != sorted[i].owner {
-			return commonBytes(sorted[i], sorted[k])
+			return commonPrefixBytes(sorted[i], sorted[k])
 		}
 	}
 	return 0
@@ -228,7 +228,7 @@ func commonWithOthers(sorted []*preamble, i, step int) int {
 
 // hasOneUser reports whether all tasks are one conversation, so that nothing shows what users share.
 func (p *Pool) hasOneUser() bool {
-	return !slices.ContainsFunc(p.conversationByTask, func(g int) bool { return g != p.conversationByTask[0] })
+	return !slices.ContainsFunc(p.conversationByTask, func(c int) bool { return c != p.conversationByTask[0] })
 }
 
 // markPreamblesShared counts the common part of each preamble as shared. The token ids of several users need no such

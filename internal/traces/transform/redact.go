@@ -23,14 +23,14 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 			Remedy(tokenizerRemedy)
 	}
 
-	c := idCipher{
+	cipher := idCipher{
 		key:     token.Identity(salt),
 		mapping: map[uint32]uint32{},
 		isTaken: map[uint32]bool{},
 	}
 	if salt != "" {
 		err := trace.Each(t, func(task *trace.Task) error {
-			c.maxID = slices.Max(append(vocabulary(task), c.maxID))
+			cipher.maxID = slices.Max(append(vocabulary(task), cipher.maxID))
 			return nil
 		})
 		if err != nil {
@@ -54,7 +54,7 @@ func Redact(t trace.Trace, salt string) (trace.Source, error) {
 			}
 		}
 		if salt != "" {
-			rewriteTask(task, sameName, nil, c.mapLeaf)
+			rewriteTask(task, sameName, nil, cipher.mapLeaf)
 		}
 		return true
 	}), nil

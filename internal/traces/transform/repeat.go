@@ -10,19 +10,19 @@ import (
 // EndToEnd returns copies of a trace that follow each other. Their period is the span of the tasks'
 // starts, plus one mean gap. A copy keeps only the content that its conversation shares with others.
 func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
-	p, err := LoadForCopies(t)
+	pool, err := LoadForCopies(t)
 	if err != nil {
 		return nil, err
 	}
 
 	report := *t.Report()
 	untimed, periodMs := report.Untimed, 0.0
-	if timed := len(p.tasks) - untimed; timed > 1 {
+	if timed := len(pool.tasks) - untimed; timed > 1 {
 		periodMs = (report.LastMs - report.FirstMs) * float64(timed) / float64(timed-1)
 	}
 
 	total := trace.Report{}
-	for _, task := range p.tasks {
+	for _, task := range pool.tasks {
 		addToReport(&total, task, copies)
 	}
 	report.Tasks = total.Tasks
@@ -47,12 +47,12 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 			offset := next
 			if next >= report.Untimed {
 				first = untimed
-				numPerCopy = len(p.tasks) - untimed
+				numPerCopy = len(pool.tasks) - untimed
 				offset = next - report.Untimed
 			}
 			next++
 
-			task := p.copyTask(first+offset%numPerCopy, p.copyMark, offset/numPerCopy+1)
+			task := pool.copyTask(first+offset%numPerCopy, pool.copyMark, offset/numPerCopy+1)
 			tasks.ShiftTimes(task, float64(float64(offset/numPerCopy)*periodMs))
 			tasks.ClearMeasurements(task)
 			return task, nil

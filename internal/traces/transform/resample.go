@@ -64,29 +64,29 @@ func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeli
 
 // shiftWithinSpan returns the shift of a conversation. It is shiftMs unless later tasks would then leave the span
 // and thin out the load: the start then wraps around within the time that leaves room for them.
-func (l *timeline) shiftWithinSpan(p *Pool, c conversation, shiftMs float64) float64 {
+func (t *timeline) shiftWithinSpan(p *Pool, c conversation, shiftMs float64) float64 {
 	startMs, lastMs := p.spanOf(c)
 	roomMs, atMs :=
-		float64(float64(len(l.blocks))*l.blockMs)-(lastMs-startMs),
-		startMs+shiftMs-l.firstMs
+		float64(float64(len(t.blocks))*t.blockMs)-(lastMs-startMs),
+		startMs+shiftMs-t.firstMs
 	if len(c) == 1 || !(atMs > roomMs && roomMs > 0) {
 		return shiftMs
 	}
-	return arrival.Micros(l.firstMs + math.Mod(atMs, roomMs) - startMs)
+	return arrival.Micros(t.firstMs + math.Mod(atMs, roomMs) - startMs)
 }
 
 // followsCurve reports whether the load changes slowly over the blocks, as it does in a day: the blocks
 // differ much, and each is like the one before.
-func (l *timeline) followsCurve() bool {
+func (t *timeline) followsCurve() bool {
 	const minBlocks, minVariation, minCorrelation = 8, 0.15, 0.5
-	n := float64(len(l.blocks))
+	n := float64(len(t.blocks))
 	mean := 0.0
-	for _, block := range l.blocks {
+	for _, block := range t.blocks {
 		mean += float64(len(block)) / n
 	}
 
 	var variance, covariance, previous float64
-	for _, block := range l.blocks {
+	for _, block := range t.blocks {
 		deviation := float64(len(block)) - mean
 		variance += float64(deviation * deviation)
 		covariance += float64(deviation * previous)

@@ -62,37 +62,37 @@ func CompareCopies(t trace.Trace, byConversation bool) (CopiedReuse, error) {
 	})
 }
 
-func compareCopies(t trace.Trace, byConversation bool) (c CopiedReuse, err error) {
-	p, err := Load(t)
+func compareCopies(t trace.Trace, byConversation bool) (result CopiedReuse, err error) {
+	pool, err := Load(t)
 	if err != nil {
-		return c, err
+		return result, err
 	}
 
-	p.GivePreamblesContent()
+	pool.GivePreamblesContent()
 	if byConversation {
-		p.groupConversations()
+		pool.groupConversations()
 	}
 
 	// The copies find the cache as the originals have left it.
 	r, promptTokens := NewReuse(t.Header()), float64(max(1, t.Report().InputTokens))
-	for round, hitRate := range []*float64{&c.Recorded, &c.Copied} {
+	for round, hitRate := range []*float64{&result.Recorded, &result.Copied} {
 		r.numHits = 0
-		for i := range p.tasks {
-			r.Add(p.copyTask(i, p.copyMark, round+1))
+		for i := range pool.tasks {
+			r.Add(pool.copyTask(i, pool.copyMark, round+1))
 		}
 		*hitRate = min(1, float64(r.numHits*r.blockHasher.Size)/promptTokens)
 	}
 
-	c.HasOneUser = p.hasOneUser()
+	result.HasOneUser = pool.hasOneUser()
 	longestByID, explained := map[uint64]int{}, 0
-	for _, byNode := range p.preambles {
+	for _, byNode := range pool.preambles {
 		for _, pre := range byNode {
-			if pre != nil && !c.HasOneUser && pre.commonTokens() > longestByID[pre.commonID] {
+			if pre != nil && !result.HasOneUser && pre.commonTokens() > longestByID[pre.commonID] {
 				explained += pre.commonTokens() - longestByID[pre.commonID]
 				longestByID[pre.commonID] = pre.commonTokens()
 			}
 		}
 	}
-	c.Explained = float64(explained) / promptTokens
-	return c, nil
+	result.Explained = float64(explained) / promptTokens
+	return result, nil
 }

@@ -14,37 +14,37 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// rewriteTask gives the nodes of t new names and content, and keeps them consistent: a prompt still starts
+// rewriteTask gives the nodes of task new names and content, and keeps them consistent: a prompt still starts
 // with the context that it extends. content receives the pieces that a call adds, prompt first and
 // then output, with their position in the call's context. Synthetic tokens are derived again from the
 // call's new name, except for sharedStreams, which reach content as they are.
 func rewriteTask(
-	t *trace.Task,
-	name func(string) string,
+	task *trace.Task,
+	rename func(string) string,
 	sharedStreams map[uint64]bool,
-	content func(node, position int, l token.Leaf) token.Leaf,
+	mapLeaf func(node, position int, l token.Leaf) token.Leaf,
 ) {
 	hasContent := func(l token.Leaf) bool {
 		return l.Tokens != nil || l.BlockIDs != nil || sharedStreams[l.Stream]
 	}
 
-	t.ID = name(t.ID)
-	for i := range t.Nodes {
-		n := &t.Nodes[i]
-		renameNode(n, name)
+	task.ID = rename(task.ID)
+	for i := range task.Nodes {
+		n := &task.Nodes[i]
+		renameNode(n, rename)
 		if n.Input != nil {
 			pieces, position := tasks.Pieces(nil, n.Input, int(n.Keep)), int(n.Keep)
 			for k, l := range pieces {
 				if l.Stream != 0 && !sharedStreams[l.Stream] {
 					l = trace.PrivatePrompt(n.ID, l.Length).Leaf()
 				}
-				pieces[k], position = content(i, position, l), position+l.Length
+				pieces[k], position = mapLeaf(i, position, l), position+l.Length
 			}
-			tasks.SetPrompt(t, n, pieces)
+			tasks.SetPrompt(task, n, pieces)
 		}
 
 		if n.Output != nil && hasContent(n.Output.Leaf()) {
-			n.Output = tasks.Seq(content(i, int(n.InputTokens), n.Output.Leaf()))
+			n.Output = tasks.Seq(mapLeaf(i, int(n.InputTokens), n.Output.Leaf()))
 		} else {
 			n.Output = nil
 		}
@@ -54,10 +54,10 @@ func rewriteTask(
 func sameName(name string) string { return name }
 
 // renameNode renames a node, its session, and the references to other calls in its messages.
-func renameNode(n *trace.Node, name func(string) string) {
-	n.ID = name(n.ID)
+func renameNode(n *trace.Node, rename func(string) string) {
+	n.ID = rename(n.ID)
 	if n.Session != "" {
-		n.Session = name(n.Session)
+		n.Session = rename(n.Session)
 	}
 
 	d := n.Details
@@ -70,8 +70,8 @@ func renameNode(n *trace.Node, name func(string) string) {
 	// Replace from the back, so that the offsets of the other references stay valid.
 	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
 	for _, r := range references {
-		if r.Str != "" && r.Index > 0 && name(r.Str) != r.Str {
-			quoted, _ := json.Marshal(name(r.Str)) // a string always marshals
+		if r.Str != "" && r.Index > 0 && rename(r.Str) != r.Str {
+			quoted, _ := json.Marshal(rename(r.Str)) // a string always marshals
 			d.Messages = slices.Concat(d.Messages[:r.Index],
 				quoted, d.Messages[r.Index+len(r.Raw):])
 		}

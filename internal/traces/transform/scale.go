@@ -65,16 +65,16 @@ func (p *Pool) checkFactor(factor float64) error {
 }
 
 func (p *Pool) scale(conversations []conversation, factor float64, seed uint64, blockMs float64) (*Scaled, error) {
-	l := p.newTimeline(conversations, blockMs)
+	times := p.newTimeline(conversations, blockMs)
 	s := &Scaled{
 		pool:          p,
 		factor:        factor,
 		seed:          seed,
 		conversations: conversations,
 		sizeRanks:     p.ranksByRepetition(conversations, seed),
-		numUnplaced:   l.numUnplaced,
-		periods:       l.steadyPeriods(p, conversations),
-		endMs:         l.edgeMs(len(l.blocks)),
+		numUnplaced:   times.numUnplaced,
+		periods:       times.steadyPeriods(p, conversations),
+		endMs:         times.edgeMs(len(times.blocks)),
 	}
 
 	// A factor below 1 must keep at least one conversation.
@@ -303,28 +303,28 @@ func (s *Scaled) Report(original *trace.Report) trace.Report {
 }
 
 // addToReport adds copies of a task to the totals of a report.
-func addToReport(r *trace.Report, t *trace.Task, copies int) {
-	r.Tasks += copies
+func addToReport(report *trace.Report, t *trace.Task, copies int) {
+	report.Tasks += copies
 	for i := range t.Nodes {
-		n := &t.Nodes[i]
-		if n.Kind != trace.LLM || copies == 0 {
+		node := &t.Nodes[i]
+		if node.Kind != trace.LLM || copies == 0 {
 			continue
 		}
 
-		r.Calls += copies
-		r.InputTokens += int64(copies) * int64(n.InputTokens)
-		r.OutputTokens += int64(copies) * int64(n.OutputTokens)
-		if n.HasImages() {
-			r.ImageCalls += copies
+		report.Calls += copies
+		report.InputTokens += int64(copies) * int64(node.InputTokens)
+		report.OutputTokens += int64(copies) * int64(node.OutputTokens)
+		if node.HasImages() {
+			report.ImageCalls += copies
 		}
 
-		if n.Details == nil || n.Details.Class == "" {
+		if node.Details == nil || node.Details.Class == "" {
 			continue
 		}
-		if r.Classes == nil {
-			r.Classes = map[string]int{}
+		if report.Classes == nil {
+			report.Classes = map[string]int{}
 		}
-		r.Classes[n.Details.Class] += copies
+		report.Classes[node.Details.Class] += copies
 	}
 }
 

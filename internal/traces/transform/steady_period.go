@@ -20,20 +20,20 @@ const (
 )
 
 // edgeMs returns the start of a block.
-func (l *timeline) edgeMs(block int) float64 { return l.firstMs + float64(float64(block)*l.blockMs) }
+func (t *timeline) edgeMs(block int) float64 { return t.firstMs + float64(float64(block)*t.blockMs) }
 
 // steadyPeriods divides the blocks in which conversations start, so that a peak gets a period of its own.
-func (l *timeline) steadyPeriods(p *Pool, conversations []conversation) (periods []steadyPeriod) {
+func (t *timeline) steadyPeriods(p *Pool, conversations []conversation) (periods []steadyPeriod) {
 	startsMs := make([]float64, len(conversations))
 	for i, c := range conversations {
 		startsMs[i], _ = p.spanOf(c)
 	}
 
-	for b, block := range l.blocks {
+	for b, block := range t.blocks {
 		if len(block) > 0 {
 			periods = steadyPeriod{
-				l.edgeMs(b),
-				l.edgeMs(b + 1),
+				t.edgeMs(b),
+				t.edgeMs(b + 1),
 				block[0],
 				block[0] + len(block),
 			}.divide(startsMs, periods)
@@ -43,34 +43,34 @@ func (l *timeline) steadyPeriods(p *Pool, conversations []conversation) (periods
 }
 
 // divide cuts a period until its parts are even, and appends those that have a start.
-func (s steadyPeriod) divide(startsMs []float64, periods []steadyPeriod) []steadyPeriod {
-	if s.first == s.end {
+func (p steadyPeriod) divide(startsMs []float64, periods []steadyPeriod) []steadyPeriod {
+	if p.first == p.end {
 		return periods
 	}
 
-	periodStartsMs := startsMs[s.first:s.end]
-	cutMs, uneven := s.findCut(periodStartsMs)
+	periodStartsMs := startsMs[p.first:p.end]
+	cutMs, uneven := p.findCut(periodStartsMs)
 	if !uneven {
-		return append(periods, s)
+		return append(periods, p)
 	}
 
-	middle := s.first + sort.SearchFloat64s(periodStartsMs, cutMs)
-	periods = steadyPeriod{s.fromMs, cutMs, s.first, middle}.divide(startsMs, periods)
-	return steadyPeriod{cutMs, s.toMs, middle, s.end}.divide(startsMs, periods)
+	middle := p.first + sort.SearchFloat64s(periodStartsMs, cutMs)
+	periods = steadyPeriod{p.fromMs, cutMs, p.first, middle}.divide(startsMs, periods)
+	return steadyPeriod{cutMs, p.toMs, middle, p.end}.divide(startsMs, periods)
 }
 
 // findCut returns the time at which the fraction of the starts so far differs most from the fraction of the time, and
 // whether chance cannot explain that gap.
-func (s steadyPeriod) findCut(startsMs []float64) (atMs float64, uneven bool) {
+func (p steadyPeriod) findCut(startsMs []float64) (atMs float64, uneven bool) {
 	const microsecond = 1e-3
-	n, lengthMs := float64(len(startsMs)), s.toMs-s.fromMs
+	n, lengthMs := float64(len(startsMs)), p.toMs-p.fromMs
 	if n < minStarts || lengthMs <= minPeriodMs {
 		return 0, false
 	}
 
 	gap := 0.0
 	for i, ms := range startsMs {
-		elapsed := (ms - s.fromMs) / lengthMs
+		elapsed := (ms - p.fromMs) / lengthMs
 		if behind := elapsed - float64(i)/n; behind > gap {
 			gap, atMs = behind, ms
 		}
@@ -78,5 +78,5 @@ func (s steadyPeriod) findCut(startsMs []float64) (atMs float64, uneven bool) {
 			gap, atMs = ahead, ms+microsecond
 		}
 	}
-	return atMs, gap*math.Sqrt(n) > criticalGap && s.fromMs < atMs && atMs < s.toMs
+	return atMs, gap*math.Sqrt(n) > criticalGap && p.fromMs < atMs && atMs < p.toMs
 }

@@ -43,11 +43,11 @@ func (r *Report) Add(object gjson.Result) {
 		}
 	}
 
-	allCached := part.counts[cacheReadCount]+part.counts[cacheWriteCount] > 0 // an input count of 0 is then real
-	for count, p := range part.reportedBy {
-		acceptsZero := r.reportedBy[count] == nil || (count == inputCount && allCached)
-		if p != nil && (part.counts[count] > 0 || acceptsZero) {
-			r.counts[count], r.reportedBy[count] = part.counts[count], p
+	hasCachedTokens := part.counts[cacheReadCount]+part.counts[cacheWriteCount] > 0 // an input count of 0 is then real
+	for kind, p := range part.reportedBy {
+		acceptsZero := r.reportedBy[kind] == nil || (kind == inputCount && hasCachedTokens)
+		if p != nil && (part.counts[kind] > 0 || acceptsZero) {
+			r.counts[kind], r.reportedBy[kind] = part.counts[kind], p
 		}
 	}
 }

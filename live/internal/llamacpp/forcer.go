@@ -37,9 +37,9 @@ type preparedOutput struct {
 }
 
 // New examines a server whose vocabulary has size ids. It sends no grammar.
-func New(ctx context.Context, post Post, size int) (*Forcer, error) {
+func New(ctx context.Context, post Post, vocabularySize int) (*Forcer, error) {
 	f := &Forcer{
-		vocabulary:    &vocabulary{post: post, size: size, pieceByID: map[uint32]string{}},
+		vocabulary:    &vocabulary{post: post, size: vocabularySize, pieceByID: map[uint32]string{}},
 		preparedByIDs: map[string]preparedOutput{},
 	}
 	return f, f.probeBudget(ctx)

@@ -170,10 +170,10 @@ func (r *callLogRow) conversation(bySeq map[int64]*callLogRow) []message {
 	if r == nil {
 		return nil
 	}
-	if x := r.Exchange; r.messages == nil {
+	if exch := r.Exchange; r.messages == nil {
 		r.messages = []message{} // set first, to break cycles
-		r.messages = append(r.messages, firstMessages(bySeq[x.Base].conversation(bySeq), x.Keep)...)
-		for _, m := range x.Messages {
+		r.messages = append(r.messages, firstMessages(bySeq[exch.Base].conversation(bySeq), exch.Keep)...)
+		for _, m := range exch.Messages {
 			r.messages = append(r.messages, newMessage(r.API, string(m)))
 		}
 	}

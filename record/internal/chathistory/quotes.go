@@ -41,20 +41,20 @@ func newOutputIndex() outputIndex { return outputIndex{seqByDigest: map[uint64]i
 
 // add indexes a response. If the model copied it from its own prompt, it is excluded from substring matching, because
 // every later request with those instructions would seem to quote it.
-func (s *outputIndex) add(output outputText, isCopied bool) {
+func (o *outputIndex) add(output outputText, isCopied bool) {
 	text := output.text
 	if len(text) < minExactLen {
 		return
 	}
 
 	digest := xxh3.HashString(text)
-	if _, known := s.seqByDigest[digest]; !known {
-		s.digestOrder = append(s.digestOrder, digest)
+	if _, known := o.seqByDigest[digest]; !known {
+		o.digestOrder = append(o.digestOrder, digest)
 	}
-	s.seqByDigest[digest] = output.seq
-	if len(s.digestOrder) > maxExact {
-		delete(s.seqByDigest, s.digestOrder[0])
-		s.digestOrder = s.digestOrder[1:]
+	o.seqByDigest[digest] = output.seq
+	if len(o.digestOrder) > maxExact {
+		delete(o.seqByDigest, o.digestOrder[0])
+		o.digestOrder = o.digestOrder[1:]
 	}
 
 	if isCopied || len(text) > maxSubstringLen {
@@ -62,8 +62,8 @@ func (s *outputIndex) add(output outputText, isCopied bool) {
 	}
 	text = strings.TrimSpace(normalizeText(text))
 	if len(text) >= minPhraseLen {
-		s.recentOutputs = slices.DeleteFunc(s.recentOutputs, func(old outputText) bool { return old.text == text })
-		s.recentOutputs = append(s.recentOutputs[max(0, len(s.recentOutputs)+1-maxSubstrings):], outputText{
+		o.recentOutputs = slices.DeleteFunc(o.recentOutputs, func(old outputText) bool { return old.text == text })
+		o.recentOutputs = append(o.recentOutputs[max(0, len(o.recentOutputs)+1-maxSubstrings):], outputText{
 			output.seq, text, output.isFinal,
 		})
 	}
@@ -71,31 +71,31 @@ func (s *outputIndex) add(output outputText, isCopied bool) {
 
 // quotedCalls returns the call whose response equals a text, or else the calls whose responses the text contains. A
 // tool result is searched for substrings only if some recent response could be a sub-agent's report.
-func (s *outputIndex) quotedCalls(input wire.InputText) []int64 {
-	if seq, known := s.seqByDigest[xxh3.HashString(wire.VisibleText(input.Text))]; known {
+func (o *outputIndex) quotedCalls(input wire.InputText) []int64 {
+	if seq, known := o.seqByDigest[xxh3.HashString(wire.VisibleText(input.Text))]; known {
 		return []int64{seq}
 	}
 	if input.Result != "" &&
-		!slices.ContainsFunc(s.recentOutputs, func(output outputText) bool { return output.isFinal }) {
+		!slices.ContainsFunc(o.recentOutputs, func(output outputText) bool { return output.isFinal }) {
 		return nil
 	}
-	return s.findSubstrings(input.Text)
+	return o.findSubstrings(input.Text)
 }
 
 // findSummaries finds earlier responses in a new system prompt, or in the first assistant message if no
 // model wrote it. Agents put their summary there after a compaction.
-func (s *outputIndex) findSummaries(request *wire.Request, newSystem bool) (quotes []journal.Quote) {
+func (o *outputIndex) findSummaries(request *wire.Request, newSystem bool) (quotes []journal.Quote) {
 	var calls []int64
 	for i := 0; newSystem && i < len(request.System); i++ {
 		for _, input := range request.System[i].Heard() {
-			calls = append(calls, s.quotedCalls(input)...)
+			calls = append(calls, o.quotedCalls(input)...)
 		}
 	}
 
 	if i := strings.IndexByte(request.Roles(), wire.Assistant); i >= 0 {
 		text := wire.VisibleText(request.Messages[i].Text())
-		if _, known := s.seqByDigest[xxh3.HashString(text)]; !known {
-			calls = append(calls, s.findSubstrings(text)...)
+		if _, known := o.seqByDigest[xxh3.HashString(text)]; !known {
+			calls = append(calls, o.findSubstrings(text)...)
 		}
 	}
 
@@ -125,21 +125,21 @@ func isCopiedFromPrompt(request *wire.Request, reply *wire.Reply) bool {
 func containsText(messages []wire.Message, text string) bool {
 	return slices.ContainsFunc(messages, func(m wire.Message) bool {
 		return m.Role != wire.Tool &&
-			slices.ContainsFunc(m.Heard(), func(h wire.InputText) bool {
-				return strings.Contains(h.Text, text)
+			slices.ContainsFunc(m.Heard(), func(input wire.InputText) bool {
+				return strings.Contains(input.Text, text)
 			})
 	})
 }
 
 // findSubstrings returns one call for each occurrence of a recent response in text. It scans text once: a bitmap of
 // hashes of the responses' first 16 bytes rules out nearly every position.
-func (s *outputIndex) findSubstrings(text string) (calls []int64) {
-	if len(s.recentOutputs) == 0 || len(text) < minPhraseLen {
+func (o *outputIndex) findSubstrings(text string) (calls []int64) {
+	if len(o.recentOutputs) == 0 || len(text) < minPhraseLen {
 		return nil
 	}
 
 	var headBitmap [1 << 10]uint64
-	for _, output := range s.recentOutputs {
+	for _, output := range o.recentOutputs {
 		h := headHash(output.text)
 		headBitmap[h/64] |= 1 << (h % 64)
 	}
@@ -153,7 +153,7 @@ func (s *outputIndex) findSubstrings(text string) (calls []int64) {
 
 		// The longest response that starts here counts, and the scan goes on after its end.
 		longest := outputText{}
-		for _, output := range s.recentOutputs {
+		for _, output := range o.recentOutputs {
 			if len(output.text) > len(longest.text) && hasOutputAt(text, offset, output.text) {
 				longest = output
 			}

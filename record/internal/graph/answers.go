@@ -77,11 +77,11 @@ func historyMatchScore(a, b []uint64) (n int) {
 func (b *builder) noteUncertain() {
 	var orphans, ambiguous []*pendingNode
 	for _, node := range b.traceCalls {
-		t, who := node.call.Talk, b.callIdentity(node)
+		talk, who := node.call.Talk, b.callIdentity(node)
 		switch {
 		case b.journal.FromSpans: // spans have no headers
-		case t == nil || who.Session != "" || who.Task != "": // no messages, or the client named the call's place
-		case node.evidence == First && (strings.Contains(t.Joined().Roles, "a") || who.Previous != ""):
+		case talk == nil || who.Session != "" || who.Task != "": // no messages, or the client named the call's place
+		case node.evidence == First && (strings.Contains(talk.Joined().Roles, "a") || who.Previous != ""):
 			orphans = append(orphans, node)
 		case node.hasAmbiguousMatch:
 			ambiguous = append(ambiguous, node)

@@ -125,8 +125,8 @@ func (b *builder) sharePrefixes() {
 	})
 	for _, node := range b.traceCalls {
 		// A request that continues a conversation on the server has only the new part of its prompt.
-		isWhole := node.call.Talk != nil && node.call.Who.Previous == "" && node.matchedBy != Response
-		if isWhole && node.inputTokens >= blockSize && node.inputTokens <= maxBlockPromptTokens {
+		hasFullPrompt := node.call.Talk != nil && node.call.Who.Previous == "" && node.matchedBy != Response
+		if hasFullPrompt && node.inputTokens >= blockSize && node.inputTokens <= maxBlockPromptTokens {
 			matcher.add(node, b.journalReader)
 		}
 	}
@@ -189,11 +189,11 @@ func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 		node.extendedCall, node.keepTokens = match.earlierCall, match.numTokens
 	case m.usesBlockIDs:
 		tokens := min(match.numTokens, match.earlierCall.inputTokens)
-		// Block ids beyond freeTokens cost the other conversation some reuse of its outputs. Stop there unless this
+		// Block ids beyond free cost the other conversation some reuse of its outputs. Stop there unless this
 		// prompt gains more than that cost and one block.
-		if freeTokens, lostTokens := match.earlierCall.blockIDCost(tokens); tokens-max(freeTokens, node.keepTokens) <=
-			lostTokens+blockSize {
-			tokens = freeTokens
+		if free, lost := match.earlierCall.blockIDCost(tokens); tokens-max(free, node.keepTokens) <=
+			lost+blockSize {
+			tokens = free
 		}
 		if tokens > node.keepTokens || node.keepTokens == 0 {
 			m.assignBlockIDs(node, m.ensurePrefixBlocks(match.earlierCall, tokens))

@@ -64,9 +64,9 @@ func (x *callIndex) add(node *pendingNode) {
 // findPredecessor returns the call that a request continues, or nil, and the kind of evidence. It tries the strongest
 // evidence first. A candidate's response must have been complete when the request started. If within is set, only the
 // calls that it accepts are searched.
-func (x *callIndex) findPredecessor(node *pendingNode, within func(*pendingNode) bool) (*pendingNode, string) {
+func (x *callIndex) findPredecessor(node *pendingNode, filter func(*pendingNode) bool) (*pendingNode, string) {
 	accept := func(o *pendingNode) bool {
-		return o != nil && o != node && o.answeredBy(node.startMs) && (within == nil || within(o))
+		return o != nil && o != node && o.answeredBy(node.startMs) && (filter == nil || filter(o))
 	}
 
 	// The request may name a response or a conversation that the server holds.

@@ -72,8 +72,8 @@ func (b *builder) runsForResults(node, prev *pendingNode, others []*pendingNode)
 	}
 
 	// If every tool made calls of its own, one of them went on after the last of those. A summary follows the tools.
-	wentOn := last.asker == prev && !last.isDelegated && !last.isSummary && node.startMs-last.endMs >= overheadMs
-	if len(plainTools) == 0 && wentOn {
+	toolRanOn := last.asker == prev && !last.isDelegated && !last.isSummary && node.startMs-last.endMs >= overheadMs
+	if len(plainTools) == 0 && toolRanOn {
 		return []*pendingNode{b.inferToolRun(prev, b.likeliestTool(last, node), node, others)}
 	}
 
@@ -197,13 +197,13 @@ func (b *builder) addInferred(node *pendingNode, causes ...*pendingNode) {
 }
 
 // mayHaveMade reports whether the call other lies inside a marked tool run, and is not known to belong to another tool.
-func (n *pendingNode) mayHaveMade(other *pendingNode) bool {
-	isOfOtherTool := other.toolID != "" &&
-		other.toolID != n.mark.Tool &&
-		toolIndex(other.asker, n.mark.Tool) >= 0
-	return other.startMs >= n.startMs &&
-		other.endMs <= n.endMs &&
-		other.placementOrder > n.placementOrder &&
+func (n *pendingNode) mayHaveMade(call *pendingNode) bool {
+	isOfOtherTool := call.toolID != "" &&
+		call.toolID != n.mark.Tool &&
+		toolIndex(call.asker, n.mark.Tool) >= 0
+	return call.startMs >= n.startMs &&
+		call.endMs <= n.endMs &&
+		call.placementOrder > n.placementOrder &&
 		!isOfOtherTool
 }
 

@@ -27,14 +27,14 @@ type subAgentLaunch struct {
 // callInputs is what a request shows about the calls before it.
 type callInputs struct {
 	subAgentLaunch
-	conversation  *conversation
-	inputs        []*pendingNode // the calls whose output the request holds; the one that it continues comes first
-	isSpawned     bool           // a spawn mark has given it one of its inputs
-	newResults    []int          // indexes of the previous call's tool calls whose results the request brings
-	quotedResults []string       // ids of the tool calls whose result is the answer of one of the inputs
-	isUserTurn    bool           // the request has a new user message
-	goesBack      bool           // its conversation has had other calls since the one that it continues
-	hasNewPrompt  bool           // it is the first call for the prompt that a tool call delegated
+	conversation     *conversation
+	inputs           []*pendingNode // the calls whose output the request holds; the one that it continues comes first
+	isSpawned        bool           // a spawn mark has given it one of its inputs
+	newResults       []int          // indexes of the previous call's tool calls whose results the request brings
+	quotedResults    []string       // ids of the tool calls whose result is the answer of one of the inputs
+	isUserTurn       bool           // the request has a new user message
+	resumesOlderCall bool           // its conversation has had other calls since the one that it continues
+	hasNewPrompt     bool           // it is the first call for the prompt that a tool call delegated
 }
 
 func (n *pendingNode) opensConversation() bool { return n.conversation.firstCall == n }
@@ -90,11 +90,11 @@ func (b *builder) readNextCall(node, prev *pendingNode) {
 
 	// The first call with a tool's result has waited for that tool, whatever other branches did meanwhile.
 	latest := node.conversation.latestCall
-	node.goesBack = latest != prev &&
+	node.resumesOlderCall = latest != prev &&
 		prev.resultCall != node &&
 		latest.startMs >= prev.endMs &&
 		latest.endMs <= node.startMs
-	if node.goesBack {
+	if node.resumesOlderCall {
 		node.inputs = append(node.inputs, latest)
 	}
 	if node.call.Talk == nil {

@@ -39,19 +39,19 @@ func newLookaheadIndex(calls []*pendingNode, bySeq map[int64]*pendingNode) looka
 		promptDigests:       map[uint64]bool{},
 	}
 	for _, node := range calls {
-		t := node.call.Talk
-		if t == nil {
+		talk := node.call.Talk
+		if talk == nil {
 			continue
 		}
 
-		for _, id := range t.NewAnswers() {
+		for _, id := range talk.NewAnswers() {
 			index.resultCallsByToolID[id] = append(index.resultCallsByToolID[id], node)
 		}
-		for _, digest := range t.Prompts {
+		for _, digest := range talk.Prompts {
 			index.promptDigests[digest] = true
 		}
 
-		for _, q := range t.Quotes {
+		for _, q := range talk.Quotes {
 			response := bySeq[q.Of].responseKey()
 			if q.Arg == "" { // a quote with Arg repeats a tool argument, not the answer
 				index.quotersByResponse[response] = append(index.quotersByResponse[response], node)

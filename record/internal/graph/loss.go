@@ -13,29 +13,29 @@ import (
 // countLoss counts a call that the server answered, but that is not in the trace or lacks its token ids. If the journal
 // still holds a readable lookup for those ids, countLoss also lists the lookup in Waiting.
 func (b *builder) countLoss(node *pendingNode) {
-	r := b.recording
-	c := node.call
+	recording := b.recording
+	call := node.call
 	reason := b.leftOutReasons[node]
 	switch {
-	case reason == "" && b.unsettledLookups[c.Seq]: // in the trace, but its lookup was put off and never made
-		r.Unsettled++
-	case reason == leftOutNoLengths && b.finishedLookups && b.hasResponse(c): // no lookup gave its lengths, but a player can serve it
-		r.PlayOnly++
+	case reason == "" && b.unsettledLookups[call.Seq]: // in the trace, but its lookup was put off and never made
+		recording.Unsettled++
+	case reason == leftOutNoLengths && b.finishedLookups && b.hasResponse(call): // no lookup gave its lengths, but a player can serve it
+		recording.PlayOnly++
 	case reason == journal.Damaged, reason == leftOutBatched, reason == leftOutNoLengths,
-		reason == leftOutCancelled && b.unsettledLookups[c.Seq]:
-		r.Dropped[reason]++
-	case c.Status == 0 || c.Status >= http.StatusBadRequest: // there was no answer
+		reason == leftOutCancelled && b.unsettledLookups[call.Seq]:
+		recording.Dropped[reason]++
+	case call.Status == 0 || call.Status >= http.StatusBadRequest: // there was no answer
 		return
-	case c.Reason == journal.TooLarge, c.Reason == journal.Unreadable,
-		c.Reason == journal.Fault, c.Reason == journal.Unsupported:
-		r.Dropped[c.Reason]++
+	case call.Reason == journal.TooLarge, call.Reason == journal.Unreadable,
+		call.Reason == journal.Fault, call.Reason == journal.Unsupported:
+		recording.Dropped[call.Reason]++
 	default:
 		return
 	}
 
 	// An encrypted lookup cannot be read any more, because only the running recorder had its key.
-	if lookup := b.deferredLookups[c.Seq]; lookup != nil && !lookup.Encrypted && reason != journal.Damaged {
-		r.Waiting = append(r.Waiting, lookup)
+	if lookup := b.deferredLookups[call.Seq]; lookup != nil && !lookup.Encrypted && reason != journal.Damaged {
+		recording.Waiting = append(recording.Waiting, lookup)
 	}
 }
 

@@ -18,7 +18,7 @@ type Task struct {
 
 // groupIntoTasks sorts all nodes into tasks, in release order, and counts them.
 func (b *builder) groupIntoTasks() {
-	r, nodesByTree := b.recording, map[*sessionTree][]*pendingNode{}
+	recording, nodesByTree := b.recording, map[*sessionTree][]*pendingNode{}
 	var trees []*sessionTree
 	slices.SortStableFunc(b.nodes, func(a, b *pendingNode) int {
 		return cmp.Or(cmp.Compare(a.startMs, b.startMs), byPlacement(a, b))
@@ -32,15 +32,15 @@ func (b *builder) groupIntoTasks() {
 	}
 
 	if len(b.nodes) > 0 {
-		r.originMs = b.nodes[0].startMs
+		recording.originMs = b.nodes[0].startMs
 	}
 	for _, tree := range trees {
 		if len(tree.calls) == 0 {
 			b.addNote("task %s has marks and no calls: it is left out", tree.taskID)
 			continue
 		}
-		r.taskNodes = append(r.taskNodes, nodesByTree[tree])
-		r.Size.add(nodesByTree[tree])
+		recording.taskNodes = append(recording.taskNodes, nodesByTree[tree])
+		recording.Size.add(nodesByTree[tree])
 	}
 }
 

@@ -50,17 +50,17 @@ type pendingNode struct {
 	mayHideCall      bool           // another call ended inside the fixed wait before it
 
 	// Calls only: tokens and the inherited prefix.
-	loader          *journal.Loader
-	tokenIDs        *journal.IDs
-	promptState     promptState
-	journalBase     *pendingNode // the call whose first tokenIDs.Keep tokens start the prompt in the journal
-	inputTokens     int32
-	outputTokens    int32
-	extendedCall    *pendingNode // the call whose first keepTokens start the prompt in the trace
-	keepTokens      int32
-	repeatsExtended bool         // its request starts with all of that of the call that it extends
-	blockPrompt     *blockPrompt // set if its prompt has no ids and extends no call
-	indexInTask     int32
+	loader                 *journal.Loader
+	tokenIDs               *journal.IDs
+	promptState            promptState
+	journalBase            *pendingNode // the call whose first tokenIDs.Keep tokens start the prompt in the journal
+	inputTokens            int32
+	outputTokens           int32
+	extendedCall           *pendingNode // the call whose first keepTokens start the prompt in the trace
+	keepTokens             int32
+	repeatsExtendedRequest bool         // its request starts with all of that of the call that it extends
+	blockPrompt            *blockPrompt // set if its prompt has no ids and extends no call
+	indexInTask            int32
 }
 
 // toolUse is a tool call. asker has it in its response, and resultCall has its result in its request.

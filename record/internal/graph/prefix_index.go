@@ -94,8 +94,8 @@ func partKeys(node *pendingNode) []uint64 {
 }
 
 // pieceKeys returns first, followed by a chained hash for each whole piece of a text.
-func pieceKeys(first uint64, text []byte) []uint64 {
-	keys := []uint64{first}
+func pieceKeys(firstKey uint64, text []byte) []uint64 {
+	keys := []uint64{firstKey}
 	for ; len(text) >= pieceBytes; text = text[pieceBytes:] {
 		keys = append(keys, xxh3.HashSeed(text[:pieceBytes], keys[len(keys)-1]))
 	}

@@ -71,7 +71,7 @@ func (m *prefixMatcher) estimateMatch(
 	}
 	match.numTokens = min(match.numTokens, node.inputTokens, earlier.inputTokens)
 
-	if node.keepTokens > 0 && node.repeatsExtended { // the request repeats all of the previous turn, node.extendedCall
+	if node.keepTokens > 0 && node.repeatsExtendedRequest { // the request repeats all of the previous turn, node.extendedCall
 		extraMessages := match.numMessages - node.extendedCall.call.Talk.Len() - 1 // messages beyond the extended call's request and response
 		if extraMessages < 0 || (extraMessages == 0 && partialTokens <= blockSize) {
 			return prefixMatch{}

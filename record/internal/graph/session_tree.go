@@ -137,23 +137,23 @@ func (b *builder) mergeUnnamedTrees(calls []*pendingNode) {
 }
 
 // merge moves the nodes of the second tree into the first.
-func (f *sessionForest) merge(into, other *sessionTree) {
-	if into == other {
+func (f *sessionForest) merge(dst, src *sessionTree) {
+	if dst == src {
 		return
 	}
 
-	f.byTask[other.taskID] = into
-	for _, n := range other.nodes {
-		n.tree = into
-		f.bySession[n.session] = into
+	f.byTask[src.taskID] = dst
+	for _, n := range src.nodes {
+		n.tree = dst
+		f.bySession[n.session] = dst
 	}
-	into.nodes = append(into.nodes, other.nodes...)
+	dst.nodes = append(dst.nodes, src.nodes...)
 
 	// A long task absorbs many short ones, so only the calls that interleave are sorted.
-	if len(other.calls) > 0 {
-		earlierCalls := len(into.calls) - len(startingAfter(into.calls, other.calls[0]))
-		into.calls = append(into.calls, other.calls...)
-		slices.SortFunc(into.calls[earlierCalls:], byStart)
+	if len(src.calls) > 0 {
+		earlierCalls := len(dst.calls) - len(startingAfter(dst.calls, src.calls[0]))
+		dst.calls = append(dst.calls, src.calls...)
+		slices.SortFunc(dst.calls[earlierCalls:], byStart)
 	}
 }
 

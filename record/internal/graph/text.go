@@ -95,10 +95,10 @@ func (r *journalReader) sharedTextIfChanged(current, prev journal.SharedJSON) js
 
 // loadMessages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so
 // they are fetched from the call Base, and so on. Missing messages are null. call is node.call with its text loaded.
-func (r *journalReader) loadMessages(node *pendingNode, call *journal.Call, first int) []json.RawMessage {
+func (r *journalReader) loadMessages(node *pendingNode, call *journal.Call, firstIndex int) []json.RawMessage {
 	messages := slices.Repeat(
 		[]json.RawMessage{json.RawMessage("null")},
-		max(first, len(node.call.Talk.Joined().Chain)),
+		max(firstIndex, len(node.call.Talk.Joined().Chain)),
 	)
 	end := len(messages)
 	for range len(r.callsBySeq) { // bounded, in case a damaged journal has a cycle
@@ -106,12 +106,12 @@ func (r *journalReader) loadMessages(node *pendingNode, call *journal.Call, firs
 		copy(messages[from:end], call.Talk.Messages)
 		end = from
 		base := r.callsBySeq[call.Talk.Base]
-		if end <= first || base == nil || base.call.Talk == nil {
+		if end <= firstIndex || base == nil || base.call.Talk == nil {
 			break
 		}
 		call = r.loader.Text(base.call)
 	}
-	return messages[first:]
+	return messages[firstIndex:]
 }
 
 // findToolResult returns the result of a tool call in messages, or nil. It knows the forms of the chat, Responses and

@@ -158,9 +158,9 @@ func estimateKeepTokens(node, prev *pendingNode) int32 {
 	}
 
 	tokens := prev.inputTokens + prev.outputTokens
-	node.repeatsExtended = repeatsRequest(node, prev)
+	node.repeatsExtendedRequest = repeatsRequest(node, prev)
 	switch {
-	case !node.repeatsExtended:
+	case !node.repeatsExtendedRequest:
 		tokens = min(tokens, max(node.call.Cached, 0))
 	case node.matchedBy == RepeatedPrompt || node.matchedBy == Dropped || lacksReasoning(node, prev): // prev's output is not repeated
 		tokens = prev.inputTokens

@@ -8,70 +8,70 @@ func (e *Entry) withoutBaseMessages() *Entry {
 		return e
 	}
 
-	c, t := *e.Call, *e.Call.Talk
-	t.Chain = t.Chain[t.Keep:]
-	t.Roles = t.Roles[t.Keep:]
-	t.Answers = t.Answers[t.Answered:]
-	t.Cut = true
-	c.Talk = &t
-	return &Entry{Call: &c}
+	call, history := *e.Call, *e.Call.Talk
+	history.Chain = history.Chain[history.Keep:]
+	history.Roles = history.Roles[history.Keep:]
+	history.Answers = history.Answers[history.Answered:]
+	history.Cut = true
+	call.Talk = &history
+	return &Entry{Call: &call}
 }
 
 // linkToBase connects a conversation that was cut to its base. If the base is missing or too short, as after damage to
 // the journal, only the new messages remain.
-func (t *ChatHistory) linkToBase(base *ChatHistory) {
+func (h *ChatHistory) linkToBase(base *ChatHistory) {
 	if base == nil ||
-		t.Keep < 0 ||
-		t.Keep > base.Len() ||
-		t.Answered < 0 ||
-		t.Answered > base.numToolResults() {
-		t.Base = 0
-		t.Keep = 0
-		t.Answered = 0
+		h.Keep < 0 ||
+		h.Keep > base.Len() ||
+		h.Answered < 0 ||
+		h.Answered > base.numToolResults() {
+		h.Base = 0
+		h.Keep = 0
+		h.Answered = 0
 		return
 	}
-	t.base = base
+	h.base = base
 }
 
 // Len returns the number of messages, including those that were cut.
-func (t *ChatHistory) Len() int {
-	if t.base == nil {
-		return len(t.Roles)
+func (h *ChatHistory) Len() int {
+	if h.base == nil {
+		return len(h.Roles)
 	}
-	return t.Keep + len(t.Roles)
+	return h.Keep + len(h.Roles)
 }
 
 // numToolResults returns the number of tool results, including those that were cut.
-func (t *ChatHistory) numToolResults() int {
-	if t.base == nil {
-		return len(t.Answers)
+func (h *ChatHistory) numToolResults() int {
+	if h.base == nil {
+		return len(h.Answers)
 	}
-	return t.Answered + len(t.Answers)
+	return h.Answered + len(h.Answers)
 }
 
 // NewAnswers returns the ids of the tool results that are not among the first Keep messages.
-func (t *ChatHistory) NewAnswers() []string {
-	if t.base != nil {
-		return t.Answers
+func (h *ChatHistory) NewAnswers() []string {
+	if h.base != nil {
+		return h.Answers
 	}
-	return t.Answers[min(max(t.Answered, 0), len(t.Answers)):]
+	return h.Answers[min(max(h.Answered, 0), len(h.Answers)):]
 }
 
 // Joined undoes [Entry.withoutBaseMessages]: its result has the digests, roles and answers of the whole conversation.
 // The result is not cached, because keeping it for all calls would take memory quadratic in a session's length.
-func (t *ChatHistory) Joined() *ChatHistory {
-	if t == nil || t.base == nil {
-		return t
+func (h *ChatHistory) Joined() *ChatHistory {
+	if h == nil || h.base == nil {
+		return h
 	}
 
-	joined, roles := *t, make([]byte, t.Len())
+	joined, roles := *h, make([]byte, h.Len())
 	joined.base = nil
-	joined.Chain = make([]uint64, t.Len())
-	joined.Answers = make([]string, t.numToolResults())
+	joined.Chain = make([]uint64, h.Len())
+	joined.Answers = make([]string, h.numToolResults())
 
 	messagesEnd, answersEnd := len(roles), len(joined.Answers)
 	// Fill the lists from their ends: each conversation has its own last part, and its base has what comes before.
-	for part := t; part != nil && messagesEnd+answersEnd > 0; part = part.base {
+	for part := h; part != nil && messagesEnd+answersEnd > 0; part = part.base {
 		messagesStart, answersStart :=
 			min(part.Len()-len(part.Roles), messagesEnd),
 			min(part.numToolResults()-len(part.Answers), answersEnd)
@@ -86,12 +86,12 @@ func (t *ChatHistory) Joined() *ChatHistory {
 }
 
 // requestOnly returns the part of a conversation that later calls build on, for the call's spare copy.
-func (t *ChatHistory) requestOnly() *ChatHistory {
-	if t == nil {
+func (h *ChatHistory) requestOnly() *ChatHistory {
+	if h == nil {
 		return nil
 	}
 
-	shared := *t
+	shared := *h
 	shared.Reply = nil
 	shared.Prompt = ""
 	shared.Tools = nil

@@ -92,15 +92,15 @@ func (l *Loader) readCall(c *Call) (*Call, bulkMembers) {
 		return c, bulkMembers{}
 	}
 
-	if t := loaded.Talk; t != nil {
-		t.Base, t.Keep = c.Talk.Base, c.Talk.Keep // 0 if the base is missing
+	if history := loaded.Talk; history != nil {
+		history.Base, history.Keep = c.Talk.Base, c.Talk.Keep // 0 if the base is missing
 	}
 	return loaded, bulk
 }
 
 // addMessages gives a call its messages. keep decides whether they are a copy or refer to the loader's buffer.
-func (b *bulkMembers) addMessages(c *Call, keep func([]byte) []byte) {
-	for _, m := range jsonElements(jsonSlice{text: keep(toValidUTF8(b.messages.text))}) {
+func (b *bulkMembers) addMessages(c *Call, retain func([]byte) []byte) {
+	for _, m := range jsonElements(jsonSlice{text: retain(toValidUTF8(b.messages.text))}) {
 		c.Talk.Messages = append(c.Talk.Messages, m.text)
 	}
 }
@@ -121,41 +121,41 @@ func (i *IDs) Lengths() (own, output int32) {
 }
 
 // Own fills dst with a prompt's own ids, those after the Keep tokens of its base, from a position on. They must exist.
-func (l *Loader) Own(dst []uint32, i *IDs, from int) {
-	l.unpack(dst, i.Own, i.ownRange, from)
+func (l *Loader) Own(dst []uint32, ids *IDs, fromID int) {
+	l.unpack(dst, ids.Own, ids.ownRange, fromID)
 }
 
 // Output is like [Loader.Own] for the output.
-func (l *Loader) Output(dst []uint32, i *IDs, from int) {
-	l.unpack(dst, i.Output, i.outputRange, from)
+func (l *Loader) Output(dst []uint32, ids *IDs, fromID int) {
+	l.unpack(dst, ids.Output, ids.outputRange, fromID)
 }
 
 // unpack fills dst with token ids from position from on. The ids are in the range inFile, or, if that is empty, in the
 // slice ids. Only the part of the base64 text that covers the wanted ids is read.
-func (l *Loader) unpack(dst []uint32, ids []byte, inFile idRange, from int) {
+func (l *Loader) unpack(dst []uint32, packed []byte, inFile idRange, fromID int) {
 	if len(dst) == 0 {
 		return
 	}
 
 	if inFile.size > 0 {
 		const groupIDs, groupChars = 3, 16 // three ids take 16 characters of base64
-		start, end := from/groupIDs*groupChars, min(
-			(from+len(dst)+groupIDs-1)/groupIDs*groupChars,
+		start, end := fromID/groupIDs*groupChars, min(
+			(fromID+len(dst)+groupIDs-1)/groupIDs*groupChars,
 			int(inFile.size),
 		)
 		text, _ := l.read(inFile.offset+int64(start), int32(end-start))
 		var err error
 		l.idBuf, err = base64.StdEncoding.AppendDecode(l.idBuf[:0], text)
 		l.check(err)
-		ids, from = l.idBuf, from%groupIDs
+		packed, fromID = l.idBuf, fromID%groupIDs
 	}
 
-	if len(ids) < 4*(from+len(dst)) {
+	if len(packed) < 4*(fromID+len(dst)) {
 		l.check(errChanged)
 		clear(dst)
 		return
 	}
 	for k := range dst {
-		dst[k] = binary.LittleEndian.Uint32(ids[4*(from+k):])
+		dst[k] = binary.LittleEndian.Uint32(packed[4*(fromID+k):])
 	}
 }

@@ -72,16 +72,16 @@ func toValidUTF8(text []byte) []byte {
 }
 
 // decodeOutline parses the line at an offset, and replaces what grows with a call's size by its place.
-func (d *lineDecoder) decodeOutline(line []byte, offset int64) (e Entry, ok bool) {
-	e, bulk, ok := d.decode(line)
+func (d *lineDecoder) decodeOutline(line []byte, offset int64) (entry Entry, ok bool) {
+	entry, bulk, ok := d.decode(line)
 	if !ok {
-		return e, false
+		return entry, false
 	}
 
-	lineRange, ids := byteRange{offset, int32(len(line))}, e.IDs
+	lineRange, ids := byteRange{offset, int32(len(line))}, entry.IDs
 	switch {
-	case e.Call != nil:
-		c := e.Call
+	case entry.Call != nil:
+		c := entry.Call
 		ids, c.lineRange = c.IDs, lineRange
 		c.Talk.dropText()
 		c.ChunkIDs = nil
@@ -96,19 +96,19 @@ func (d *lineDecoder) decodeOutline(line []byte, offset int64) (e Entry, ok bool
 		if last := bytes.Trim(times[bytes.LastIndexByte(times, ',')+1:], "[] "); len(last) > 0 {
 			c.ChunkMs = []float64{gjson.ParseBytes(last).Num}
 		}
-	case e.Spare != nil:
-		ids, e.Spare.lineRange = e.Spare.IDs, lineRange
-		e.Spare.Talk.dropText()
-	case e.Mark != nil:
-		e.Mark.Args = nil
-		e.Mark.Result = nil
-		e.Mark.lineRange = lineRange
+	case entry.Spare != nil:
+		ids, entry.Spare.lineRange = entry.Spare.IDs, lineRange
+		entry.Spare.Talk.dropText()
+	case entry.Mark != nil:
+		entry.Mark.Args = nil
+		entry.Mark.Result = nil
+		entry.Mark.lineRange = lineRange
 	}
 
 	if ids != nil {
 		ids.ownRange, ids.outputRange = locateIDs(bulk.promptIDs, offset), locateIDs(bulk.outputIDs, offset)
 	}
-	return e, true
+	return entry, true
 }
 
 // locateIDs returns the place in the journal of a string of ids, whose line starts at lineOffset.
@@ -129,18 +129,18 @@ func locateIDs(ids jsonSlice, lineOffset int64) idRange {
 
 // dropText drops a conversation's text. A system prompt or tool list becomes empty but not nil, which still shows that
 // this line is the one that stores the text.
-func (t *ChatHistory) dropText() {
-	if t == nil {
+func (h *ChatHistory) dropText() {
+	if h == nil {
 		return
 	}
-	t.Prompt, t.Reply = "", nil
-	for _, s := range []*SharedJSON{&t.System, &t.Offered} {
+	h.Prompt, h.Reply = "", nil
+	for _, s := range []*SharedJSON{&h.System, &h.Offered} {
 		if s.Text != nil {
 			s.Text = json.RawMessage{}
 		}
 	}
-	for i := range t.Tools {
-		t.Tools[i].Args = nil
+	for i := range h.Tools {
+		h.Tools[i].Args = nil
 	}
 }
 

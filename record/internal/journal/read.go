@@ -167,10 +167,10 @@ func (b *indexBuilder) linkHistories() {
 		if c == nil || c.Talk == nil || inProgress[c.Talk] {
 			return nil
 		}
-		if t := c.Talk; t.Cut {
-			t.Cut, inProgress[t] = false, true
-			t.linkToBase(link(b.callsBySeq[t.Base]))
-			delete(inProgress, t)
+		if history := c.Talk; history.Cut {
+			history.Cut, inProgress[history] = false, true
+			history.linkToBase(link(b.callsBySeq[history.Base]))
+			delete(inProgress, history)
 		}
 		return c.Talk
 	}

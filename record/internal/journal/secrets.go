@@ -22,7 +22,7 @@ type secretList []secret
 // messages are stored as agents wrote them.
 type secret struct {
 	text      string
-	spellings [][]byte
+	encodings [][]byte
 }
 
 // add remembers a secret. The oldest is forgotten if there are too many.
@@ -39,29 +39,29 @@ func (s *secretList) add(text string) {
 		return
 	}
 
-	*s = append((*s)[max(0, len(*s)+1-maxSecrets):], secret{text, jsonSpellings(text)})
+	*s = append((*s)[max(0, len(*s)+1-maxSecrets):], secret{text, jsonEncodings(text)})
 }
 
-// jsonSpellings returns the common JSON encodings of text, without quotes.
-func jsonSpellings(text string) (spellings [][]byte) {
+// jsonEncodings returns the common JSON encodings of text, without quotes.
+func jsonEncodings(text string) (encodings [][]byte) {
 	var plain bytes.Buffer
 	e := json.NewEncoder(&plain)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(text) // encoding a string cannot fail
 	encoded := strings.Trim(strings.TrimSpace(plain.String()), `"`)
 
-	for _, spelling := range []string{
+	for _, variant := range []string{
 		encoded,
 		strings.ReplaceAll(encoded, "/", `\/`),
 		strings.NewReplacer("<", `\u003c`, ">", `\u003e`, "&", `\u0026`).Replace(encoded),
 	} {
-		if b := []byte(spelling); !slices.ContainsFunc(spellings, func(other []byte) bool {
+		if b := []byte(variant); !slices.ContainsFunc(encodings, func(other []byte) bool {
 			return bytes.Equal(other, b)
 		}) {
-			spellings = append(spellings, b)
+			encodings = append(encodings, b)
 		}
 	}
-	return spellings
+	return encodings
 }
 
 // mask overwrites secrets with asterisks. A numeric secret becomes ones instead, so that the line
@@ -73,16 +73,16 @@ func (s secretList) mask(line []byte) {
 			mask = '1'
 		}
 
-		for _, spelling := range sec.spellings {
+		for _, encoded := range sec.encodings {
 			for rest := line; ; {
-				i := bytes.Index(rest, spelling)
+				i := bytes.Index(rest, encoded)
 				if i < 0 {
 					break
 				}
-				for j := range spelling {
+				for j := range encoded {
 					rest[i+j] = mask
 				}
-				rest = rest[i+len(spelling):]
+				rest = rest[i+len(encoded):]
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func (s secretList) mask(line []byte) {
 // occursIn reports whether a secret occurs in JSON text.
 func (s secretList) occursIn(text []byte) bool {
 	return slices.ContainsFunc(s, func(sec secret) bool {
-		return slices.ContainsFunc(sec.spellings, func(spelling []byte) bool { return bytes.Contains(text, spelling) })
+		return slices.ContainsFunc(sec.encodings, func(encoded []byte) bool { return bytes.Contains(text, encoded) })
 	})
 }
 

@@ -32,11 +32,11 @@ type branchKey struct {
 
 // New returns an empty tree that keeps about limit tokens in memory, and the others in spill. If
 // spill fails, matches get shorter, but never wrong.
-func New(limit int, spill Spill) *Tree {
+func New(maxResidentTokens int, spill Spill) *Tree {
 	return &Tree{
 		branches: map[branchKey]*tokenRun{},
 		endBySeq: map[int64]position{},
-		store:    tokenStore{maxResidentTokens: limit, spill: spill},
+		store:    tokenStore{maxResidentTokens: maxResidentTokens, spill: spill},
 	}
 }
 

@@ -51,29 +51,29 @@ func (t *Telemetry) readInferencePerf(list []byte) error {
 }
 
 func (p *inferencePerfSpan) toSpan() (Span, error) {
-	s := Span{Trace: p.Trace, ID: p.ID, Parent: p.Parent, attributes: pcommon.NewMap()}
-	s.Failed = string(p.Status.Code) == "2" ||
+	span := Span{Trace: p.Trace, ID: p.ID, Parent: p.Parent, attributes: pcommon.NewMap()}
+	span.Failed = string(p.Status.Code) == "2" ||
 		string(p.Status.Code) == `"ERROR"` ||
 		string(p.Status.Code) == `"STATUS_CODE_ERROR"`
 
 	var err error
-	s.StartNs, err = parseDateNs("start_time", p.Start)
+	span.StartNs, err = parseDateNs("start_time", p.Start)
 	if err != nil {
-		return s, err
+		return span, err
 	}
-	s.EndNs, err = parseDateNs("end_time", p.End)
+	span.EndNs, err = parseDateNs("end_time", p.End)
 	if err != nil && p.End != "" {
-		return s, err
+		return span, err
 	}
-	s.endUnknown = s.EndNs < s.StartNs // the end is missing or invalid
-	s.EndNs = max(s.EndNs, s.StartNs)
+	span.endUnknown = span.EndNs < span.StartNs // the end is missing or invalid
+	span.EndNs = max(span.EndNs, span.StartNs)
 
 	for name, v := range p.Attributes {
-		if err := s.attributes.PutEmpty(name).FromRaw(convertNumbers(v)); err != nil {
-			return s, fmt.Errorf("attributes.%s: %w", name, err)
+		if err := span.attributes.PutEmpty(name).FromRaw(convertNumbers(v)); err != nil {
+			return span, fmt.Errorf("attributes.%s: %w", name, err)
 		}
 	}
-	return s, nil
+	return span, nil
 }
 
 // parseDateNs converts an ISO 8601 date to Unix ns. The default time zone is UTC.

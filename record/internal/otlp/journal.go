@@ -21,29 +21,29 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 	t.attachLogs()
 	allSpans := t.Spans
 	spans, numUnrelated := sortedGenAISpans(allSpans)
-	j := &journal.Journal{Start: journal.Start{Schema: journal.Schema, Version: journal.Version, Redacted: redacted}}
+	out := &journal.Journal{Start: journal.Start{Schema: journal.Schema, Version: journal.Version, Redacted: redacted}}
 	if len(spans) == 0 {
-		j.Entries = []journal.Entry{{End: &journal.End{Unrecorded: numUnrelated}}}
-		return j
+		out.Entries = []journal.Entry{{End: &journal.End{Unrecorded: numUnrelated}}}
+		return out
 	}
 
 	builder := journalBuilder{
 		spanForest:         newSpanForest(allSpans),
 		originNs:           spans[0].StartNs,
 		redacted:           redacted,
-		journal:            j,
+		journal:            out,
 		responseByToolCall: map[string]string{},
 		histories:          chathistory.New(redacted),
 		spawnedSessions:    map[string]bool{},
 		subagentTools:      map[*Span]bool{},
 	}
-	j.FromSpans = true
-	j.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).
+	out.FromSpans = true
+	out.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).
 		UTC().Format(time.RFC3339Nano)
 	endMs := builder.relativeMs(spans[len(spans)-1].EndNs)
 
-	spans, j.Notes = builder.repair(spans)
-	j.BareTraces = builder.bareTraces(spans)
+	spans, out.Notes = builder.repair(spans)
+	out.BareTraces = builder.bareTraces(spans)
 
 	// A tool run starts before the calls inside it, so all sub-agents are marked before any entry is added.
 	for _, s := range spans {
@@ -62,10 +62,10 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 			builder.addToolRun(s)
 		}
 	}
-	j.Entries = append(j.Entries, journal.Entry{
+	out.Entries = append(out.Entries, journal.Entry{
 		End: &journal.End{Ms: endMs, Unrecorded: numUnrelated},
 	})
-	return j
+	return out
 }
 
 // sortedGenAISpans returns the inference, tool and agent spans by start time, and the number of other spans.
@@ -142,12 +142,12 @@ func (b *journalBuilder) add(e journal.Entry) {
 }
 
 // addCall writes an inference.
-func (b *journalBuilder) addCall(s *Span) {
-	identity := b.identify(s)
+func (b *journalBuilder) addCall(span *Span) {
+	identity := b.identify(span)
 	b.addSpawn(identity)
 	b.seq++
 
-	request, reply := s.request(digestSalt), s.reply(b.relativeMs(s.EndNs))
+	request, reply := span.request(digestSalt), span.reply(b.relativeMs(span.EndNs))
 	call := &journal.Call{
 		Seq:    b.seq,
 		API:    string(wire.Chat),
@@ -159,24 +159,24 @@ func (b *journalBuilder) addCall(s *Span) {
 			Parent:  identity.parentSession,
 			From:    identity.sourceAttribute,
 		},
-		StartMs:    b.relativeMs(s.StartNs),
-		EndMs:      b.relativeMs(s.EndNs),
+		StartMs:    b.relativeMs(span.StartNs),
+		EndMs:      b.relativeMs(span.EndNs),
 		Outcome:    journal.Done,
-		Response:   cmp.Or(reply.ID, s.ID),
+		Response:   cmp.Or(reply.ID, span.ID),
 		Finish:     reply.Finish,
 		Input:      reply.PromptTokens,
 		Output:     reply.OutputTokens,
 		Cached:     reply.Cached,
 		Sampling:   request.Sampling,
 		Corrected:  reply.Corrected,
-		EndUnknown: s.endUnknown,
+		EndUnknown: span.endUnknown,
 	}
 	call.Images = int32(len(request.Images))
 	if request.Choices != 1 {
 		call.Choices = request.Choices
 	}
 
-	if ttftSeconds := s.numberAttr("gen_ai.response.time_to_first_chunk"); ttftSeconds >= 0 {
+	if ttftSeconds := span.numberAttr("gen_ai.response.time_to_first_chunk"); ttftSeconds >= 0 {
 		ms := min(call.StartMs+float64(ttftSeconds*1000), call.EndMs)
 		call.FirstMs = &ms
 	}
@@ -185,7 +185,7 @@ func (b *journalBuilder) addCall(s *Span) {
 		call.Outcome = journal.Failed
 		call.Reason = reply.Failure
 	}
-	if errorType := s.stringAttr("error.type"); s.Failed || errorType != "" {
+	if errorType := span.stringAttr("error.type"); span.Failed || errorType != "" {
 		call.Outcome, call.Reason = journal.Failed, cmp.Or(errorType, "status")
 	}
 
@@ -206,27 +206,27 @@ func (b *journalBuilder) addCall(s *Span) {
 }
 
 // addToolRun writes a tool run as the marks of its start and its end.
-func (b *journalBuilder) addToolRun(s *Span) {
-	identity := b.identify(s)
+func (b *journalBuilder) addToolRun(span *Span) {
+	identity := b.identify(span)
 	b.addSpawn(identity)
 
-	id := cmp.Or(s.stringAttr("gen_ai.tool.call.id"), s.ID)
+	id := cmp.Or(span.stringAttr("gen_ai.tool.call.id"), span.ID)
 	start := &journal.Mark{
 		Kind:    journal.ToolStart,
-		Ms:      b.relativeMs(s.StartNs),
+		Ms:      b.relativeMs(span.StartNs),
 		Tool:    id,
-		Name:    s.stringAttr("gen_ai.tool.name"),
+		Name:    span.stringAttr("gen_ai.tool.name"),
 		Task:    identity.task,
 		Session: identity.session,
 	}
 	if responseID := b.responseByToolCall[identity.task+"\n"+id]; responseID != "" {
 		start.After = []string{responseID}
 	}
-	end := &journal.Mark{Kind: journal.ToolEnd, Ms: b.relativeMs(s.EndNs), Tool: id}
+	end := &journal.Mark{Kind: journal.ToolEnd, Ms: b.relativeMs(span.EndNs), Tool: id}
 	if !b.redacted {
 		start.Args, end.Result =
-			chathistory.JSON(s.stringAttr("gen_ai.tool.call.arguments")),
-			chathistory.JSON(s.stringAttr("gen_ai.tool.call.result"))
+			chathistory.JSON(span.stringAttr("gen_ai.tool.call.arguments")),
+			chathistory.JSON(span.stringAttr("gen_ai.tool.call.result"))
 	}
 
 	b.add(journal.Entry{Mark: start})

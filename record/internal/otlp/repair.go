@@ -74,11 +74,11 @@ func (s *Span) overlaps(other *Span) bool {
 
 // enclosingCall returns the enclosing inference span, unless a tool run or agent lies between.
 func (f spanForest) enclosingCall(s *Span) *Span {
-	for stepsLeft, ancestor := len(f), f.parent(s); ancestor != nil &&
-		stepsLeft > 0 && !ancestor.isTool() &&
-		!ancestor.isAgent(); stepsLeft, ancestor = stepsLeft-1, f.parent(ancestor) {
-		if ancestor.isCall() {
-			return ancestor
+	for steps, p := len(f), f.parent(s); p != nil &&
+		steps > 0 && !p.isTool() &&
+		!p.isAgent(); steps, p = steps-1, f.parent(p) {
+		if p.isCall() {
+			return p
 		}
 	}
 	return nil
@@ -88,33 +88,33 @@ func (f spanForest) enclosingCall(s *Span) *Span {
 // Without ids, the same counts under the same parent from another instrumentation suffice.
 func overlappingDuplicates(spans []*Span) map[*Span]bool {
 	seen, duplicates := map[[4]string]*Span{}, map[*Span]bool{}
-	for _, s := range spans {
-		id := s.stringAttr("gen_ai.response.id", "gen_ai.tool.call.id")
-		idKey := [4]string{s.Trace, s.operation(), id}
+	for _, span := range spans {
+		id := span.stringAttr("gen_ai.response.id", "gen_ai.tool.call.id")
+		idKey := [4]string{span.Trace, span.operation(), id}
 		countsKey := [4]string{
-			s.Trace,
-			s.Parent,
-			s.stringAttr("gen_ai.usage.input_tokens"),
-			s.stringAttr("gen_ai.usage.output_tokens"),
+			span.Trace,
+			span.Parent,
+			span.stringAttr("gen_ai.usage.input_tokens"),
+			span.stringAttr("gen_ai.usage.output_tokens"),
 		}
 		original := seen[idKey]
-		if other := seen[countsKey]; original == nil && other != nil && other.scope != s.scope && s.isCall() {
+		if other := seen[countsKey]; original == nil && other != nil && other.scope != span.scope && span.isCall() {
 			original = other
 		}
 
-		if original != nil && s.StartNs < original.EndNs {
-			original.fillFrom(s)
-			duplicates[s] = true
+		if original != nil && span.StartNs < original.EndNs {
+			original.fillFrom(span)
+			duplicates[span] = true
 			continue
 		}
 
 		if id != "" {
-			seen[idKey] = s
+			seen[idKey] = span
 		}
 
 		// Only a call that reports its output tokens can be matched by its counts.
-		if s.isCall() && countsKey[3] != "" {
-			seen[countsKey] = s
+		if span.isCall() && countsKey[3] != "" {
+			seen[countsKey] = span
 		}
 	}
 	return duplicates

@@ -53,10 +53,10 @@ func previousMessageID(body jsonObject) string {
 }
 
 // parseAnthropicMessage reads a message of a conversation.
-func parseAnthropicMessage(v gjson.Result, salt uint64) Message {
-	m := Message{Role: User, Raw: v.Raw}
-	content := v.Get("content")
-	if v.Get("role").Str == "assistant" {
+func parseAnthropicMessage(value gjson.Result, salt uint64) Message {
+	message := Message{Role: User, Raw: value.Raw}
+	content := value.Get("content")
+	if value.Get("role").Str == "assistant" {
 		turn := assistantTurn{text: textOf(content)}
 		for _, b := range content.Array() {
 			if b.Get("type").Str == "tool_use" {
@@ -65,26 +65,26 @@ func parseAnthropicMessage(v gjson.Result, salt uint64) Message {
 			}
 		}
 		turn.addPartsToRest(content)
-		return turn.toMessage(v.Raw, salt)
+		return turn.toMessage(value.Raw, salt)
 	}
 
-	if v.Get("role").Str == "system" {
-		m.Role = System
+	if value.Get("role").Str == "system" {
+		message.Role = System
 	}
 
 	// This API sends tool results inside a user message, which then counts as a tool message.
 	if content.IsArray() {
 		content.ForEach(func(_, b gjson.Result) bool {
 			if b.Get("type").Str == "tool_result" {
-				m.Role = Tool
-				m.addResult(b.Get("tool_use_id"))
+				message.Role = Tool
+				message.addResult(b.Get("tool_use_id"))
 			}
 			return true
 		})
 	}
 
-	m.digest = inputDigest(m.Role, v, salt)
-	return m
+	message.digest = inputDigest(message.Role, value, salt)
+	return message
 }
 
 // withoutBilling removes the billing block, which the model does not see, from a system prompt.
@@ -114,28 +114,28 @@ func sessionFromUserID(user string) (string, bool) {
 }
 
 // parseBlock parses a content block, or the start of one.
-func (a *Reply) parseBlock(index int64, block gjson.Result) {
+func (r *Reply) parseBlock(index int64, block gjson.Result) {
 	switch kind := block.Get("type").Str; kind {
 	case "text":
-		a.addText(block.Get("text"))
+		r.addText(block.Get("text"))
 	case "thinking":
-		a.addReasoning(block.Get("thinking"))
-		a.hasReasoningBlock = true
+		r.addReasoning(block.Get("thinking"))
+		r.hasReasoningBlock = true
 	case "tool_use", "server_tool_use", "mcp_tool_use":
-		a.addToolFragment(index, block.Get("id"), block.Get("name"), block.Get("input")).Server = kind != "tool_use"
+		r.addToolFragment(index, block.Get("id"), block.Get("name"), block.Get("input")).Server = kind != "tool_use"
 	case "compaction":
-		a.addReasoning(block.Get("content"))
+		r.addReasoning(block.Get("content"))
 	case "redacted_thinking":
-		a.chunkHasContent = true
-		a.hasReasoningBlock = true
+		r.chunkHasContent = true
+		r.hasReasoningBlock = true
 	}
 }
 
 // restoreAbortReason completes a message that has ended. vLLM 0.32 makes a message of a chat completion, whose id it keeps,
 // and gives an aborted one no stop reason (_to_anthropic_stop_reason).
-func (a *Reply) restoreAbortReason() {
-	if a.Finish == "" && strings.HasPrefix(a.ID, "chatcmpl-") {
-		a.Finish = "abort"
+func (r *Reply) restoreAbortReason() {
+	if r.Finish == "" && strings.HasPrefix(r.ID, "chatcmpl-") {
+		r.Finish = "abort"
 	}
 }
 

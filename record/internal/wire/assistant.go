@@ -26,34 +26,34 @@ type assistantTurn struct {
 }
 
 // addToRest adds a value to restDigest, if it is present.
-func (s *assistantTurn) addToRest(v gjson.Result) {
+func (t *assistantTurn) addToRest(v gjson.Result) {
 	if isPresent(v) {
-		s.restDigest = chainDigest(s.restDigest, inputDigest(Assistant, v, 0), 0)
+		t.restDigest = chainDigest(t.restDigest, inputDigest(Assistant, v, 0), 0)
 	}
 }
 
 // addPartsToRest adds the parts of a content that are neither text, reasoning nor a tool call of the client.
-func (s *assistantTurn) addPartsToRest(content gjson.Result) {
+func (t *assistantTurn) addPartsToRest(content gjson.Result) {
 	for _, p := range content.Array() {
 		isKnown := slices.Contains(
 			[]string{"thinking", "redacted_thinking", "reasoning", "tool_use"},
 			p.Get("type").Str,
 		)
 		if p.IsObject() && !isKnown && !isPresent(firstPresent(p, "text", "refusal")) {
-			s.addToRest(p)
+			t.addToRest(p)
 		}
 	}
 }
 
-func (s *assistantTurn) addToolCall(id, args gjson.Result) {
-	s.callIDs, s.callArgs =
-		append(s.callIDs, id.Str),
-		append(s.callArgs, args.String())
+func (t *assistantTurn) addToolCall(id, args gjson.Result) {
+	t.callIDs, t.callArgs =
+		append(t.callIDs, id.Str),
+		append(t.callArgs, args.String())
 }
 
-func (a *Reply) assistantTurn() assistantTurn {
-	turn := assistantTurn{text: a.Text()}
-	for _, t := range a.Tools {
+func (r *Reply) assistantTurn() assistantTurn {
+	turn := assistantTurn{text: r.Text()}
+	for _, t := range r.Tools {
 		if !t.Server {
 			turn.addToolCall(asText(t.ID), asText(t.Args))
 		}
@@ -62,30 +62,30 @@ func (a *Reply) assistantTurn() assistantTurn {
 }
 
 // toMessage returns the turn as a Message whose JSON is raw.
-func (s assistantTurn) toMessage(raw string, salt uint64) Message {
+func (t assistantTurn) toMessage(raw string, salt uint64) Message {
 	m := Message{
 		Role:       Assistant,
 		Raw:        raw,
-		assistant:  s,
-		digest:     s.digest(salt),
-		formDigest: s.restDigest,
+		assistant:  t,
+		digest:     t.digest(salt),
+		formDigest: t.restDigest,
 	}
-	for _, args := range s.callArgs {
+	for _, args := range t.callArgs {
 		m.formDigest = xxh3.HashStringSeed(args, m.formDigest)
 	}
 	return m
 }
 
 // digest identifies a response within its conversation. It is 0 for an empty response.
-func (s assistantTurn) digest(salt uint64) uint64 {
-	text := strings.TrimSpace(s.text)
-	if text == "" && len(s.callIDs) == 0 {
+func (t assistantTurn) digest(salt uint64) uint64 {
+	text := strings.TrimSpace(t.text)
+	if text == "" && len(t.callIDs) == 0 {
 		return 0
 	}
 
 	h := xxh3.NewSeed(salt)
 	hashText(h, Assistant, text)
-	for _, id := range s.callIDs {
+	for _, id := range t.callIDs {
 		hashText(h, 'c', id)
 	}
 	return h.Sum64()
@@ -93,16 +93,16 @@ func (s assistantTurn) digest(salt uint64) uint64 {
 
 // signature identifies a response without its conversation. It includes the arguments, because some
 // servers number tool calls from 0 in every response.
-func (s assistantTurn) signature(salt uint64) uint64 {
-	if s.storedSignature != 0 {
-		return s.storedSignature
+func (t assistantTurn) signature(salt uint64) uint64 {
+	if t.storedSignature != 0 {
+		return t.storedSignature
 	}
 
-	s.text = VisibleText(s.text)
-	for _, args := range s.callArgs {
-		s.text += CanonicalJSON(cmp.Or(args, "{}"))
+	t.text = VisibleText(t.text)
+	for _, args := range t.callArgs {
+		t.text += CanonicalJSON(cmp.Or(args, "{}"))
 	}
-	return s.digest(salt)
+	return t.digest(salt)
 }
 
 // VisibleText returns the trimmed text after any </think> tag. Servers without a reasoning parser leave
@@ -118,7 +118,7 @@ func VisibleText(text string) string {
 func (m *Message) Text() string { return m.assistant.text }
 
 // Reasoned reports whether the response has reasoning, shown or hidden.
-func (a *Reply) Reasoned() bool { return a.reasoning.Len() > 0 || a.Hidden() > 0 }
+func (r *Reply) Reasoned() bool { return r.reasoning.Len() > 0 || r.Hidden() > 0 }
 
 var (
 	// reasoningFields hold reasoning in a chat message: vLLM's and DeepSeek's text, OpenRouter's and

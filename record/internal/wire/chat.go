@@ -29,34 +29,34 @@ var chatRoles = map[string]byte{
 }
 
 // parseChatMessage reads a message of a conversation.
-func parseChatMessage(v gjson.Result, salt uint64) Message {
-	m := Message{Role: User, Raw: v.Raw}
-	if role, ok := chatRoles[v.Get("role").Str]; ok {
-		m.Role = role
+func parseChatMessage(value gjson.Result, salt uint64) Message {
+	message := Message{Role: User, Raw: value.Raw}
+	if role, ok := chatRoles[value.Get("role").Str]; ok {
+		message.Role = role
 	}
 
-	switch m.Role {
+	switch message.Role {
 	case Assistant:
-		turn := assistantTurn{text: cmp.Or(textOf(v.Get("content")), v.Get("refusal").Str)}
-		for _, c := range v.Get("tool_calls").Array() {
+		turn := assistantTurn{text: cmp.Or(textOf(value.Get("content")), value.Get("refusal").Str)}
+		for _, c := range value.Get("tool_calls").Array() {
 			turn.addToolCall(c.Get("id"), firstPresent(c, "function.arguments", "custom.input"))
 			turn.addToRest(firstPresent(c, "function.name", "custom.name"))
 		}
-		if f := v.Get("function_call"); f.IsObject() {
+		if f := value.Get("function_call"); f.IsObject() {
 			turn.addToolCall(f.Get("name"), f.Get("arguments"))
 			turn.addToRest(f.Get("name"))
 		}
 
-		turn.addToRest(v.Get("name"))
-		turn.addToRest(v.Get("audio.id"))
-		turn.addPartsToRest(v.Get("content"))
-		return turn.toMessage(v.Raw, salt)
+		turn.addToRest(value.Get("name"))
+		turn.addToRest(value.Get("audio.id"))
+		turn.addPartsToRest(value.Get("content"))
+		return turn.toMessage(value.Raw, salt)
 	case Tool:
-		m.addResult(firstPresent(v, "tool_call_id", "name"))
+		message.addResult(firstPresent(value, "tool_call_id", "name"))
 	}
 
-	m.digest = inputDigest(m.Role, v, salt)
-	return m
+	message.digest = inputDigest(message.Role, value, salt)
+	return message
 }
 
 // addResult records that the message holds the result of a tool call.

@@ -51,19 +51,19 @@ func asChat(
 		)
 		return messages, &translate.Chat{Arguments: arguments}, true
 	case Messages:
-		var q translate.Messages
-		if json.Unmarshal(body, &q) != nil || previousMessageID(root) != "" {
+		var request translate.Messages
+		if json.Unmarshal(body, &request) != nil || previousMessageID(root) != "" {
 			return nil, nil, false
 		}
-		converted, err = q.Chat(systemFirst)
+		converted, err = request.Chat(systemFirst)
 	case Responses:
-		var q translate.Responses
-		if json.Unmarshal(body, &q) != nil ||
+		var request translate.Responses
+		if json.Unmarshal(body, &request) != nil ||
 			root.get("previous_response_id").Str != "" ||
 			isPresent(root.get("conversation")) {
 			return nil, nil, false
 		}
-		converted, err = q.Chat()
+		converted, err = request.Chat()
 	default:
 		return nil, nil, false
 	}

@@ -50,75 +50,75 @@ func parseCompletionChunk(body jsonObject, reply *Reply) {
 
 // parseFirstChoice returns choice 0, the only one that a trace keeps, or an empty object. It also parses
 // the usage, which some providers put in the choice.
-func (a *Reply) parseFirstChoice(body jsonObject) jsonObject {
-	a.choiceMembers = a.choiceMembers[:0]
+func (r *Reply) parseFirstChoice(body jsonObject) jsonObject {
+	r.choiceMembers = r.choiceMembers[:0]
 	body.get("choices").ForEach(func(_, c gjson.Result) bool {
 		if c.Get("index").Int() == 0 {
-			a.choiceMembers = a.choiceMembers.read(c)
+			r.choiceMembers = r.choiceMembers.read(c)
 		}
-		return len(a.choiceMembers) == 0
+		return len(r.choiceMembers) == 0
 	})
 
-	if forwarded := a.choiceMembers.get(servers.PassedOn); forwarded.IsObject() { // LiteLLM moves unknown members there
-		a.choiceMembers = append(a.choiceMembers, jsonObject(nil).read(forwarded)...)
+	if forwarded := r.choiceMembers.get(servers.PassedOn); forwarded.IsObject() { // LiteLLM moves unknown members there
+		r.choiceMembers = append(r.choiceMembers, jsonObject(nil).read(forwarded)...)
 	}
 
-	a.addUsage(
+	r.addUsage(
 		body.get("usageMetadata"),
 		body.get("x_groq").Get("usage"),
-		a.choiceMembers.get("usage"),
+		r.choiceMembers.get("usage"),
 		body.get("usage"),
 	)
-	return a.choiceMembers
+	return r.choiceMembers
 }
 
 // parseChoiceIDs reads the ids of a choice.
-func (a *Reply) parseChoiceIDs(choice jsonObject) {
-	a.setPromptIDs(choice.get("prompt_token_ids"))
-	a.addOutputIDs(choice.get("token_ids"))
+func (r *Reply) parseChoiceIDs(choice jsonObject) {
+	r.setPromptIDs(choice.get("prompt_token_ids"))
+	r.addOutputIDs(choice.get("token_ids"))
 	if npy := choice.get("routed_experts").Str; npy != "" {
-		a.Experts = append(a.Experts, experts.Chunk{
+		r.Experts = append(r.Experts, experts.Chunk{
 			NPY:     strings.Clone(npy),
-			Outputs: len(a.OutputIDs),
+			Outputs: len(r.OutputIDs),
 		})
-		a.extraBytes += len(npy)
+		r.extraBytes += len(npy)
 	}
 }
 
 // parseExtensions reads the non-standard members in which servers such as SGLang and llama.cpp report ids and counts.
 // Such ids cover the whole response rather than one chunk, and such counts are used only where the usage lacks them.
-func (a *Reply) parseExtensions(body, choice jsonObject) {
-	a.extensions = servers.Reply{}
+func (r *Reply) parseExtensions(body, choice jsonObject) {
+	r.extensions = servers.Reply{}
 	for _, members := range []jsonObject{body, choice} {
 		for i := range members {
-			a.extensions.Read(members[i].name, members[i].value)
+			r.extensions.Read(members[i].name, members[i].value)
 		}
 	}
 
-	ext := &a.extensions
+	ext := &r.extensions
 	if ext.From == nil {
 		return
 	}
 
-	a.From = ext.From
-	a.setPromptIDs(ext.PromptIDs)
-	if ext.OutputIDs.IsArray() && !a.hasOutputIDs {
-		a.addOutputIDs(ext.OutputIDs)
-		a.chunkHasAllIDs = true
+	r.From = ext.From
+	r.setPromptIDs(ext.PromptIDs)
+	if ext.OutputIDs.IsArray() && !r.hasOutputIDs {
+		r.addOutputIDs(ext.OutputIDs)
+		r.chunkHasAllIDs = true
 	}
 	if ext.Experts != "" {
-		a.FlatExperts = strings.Clone(ext.Experts)
-		a.extraBytes += len(ext.Experts)
+		r.FlatExperts = strings.Clone(ext.Experts)
+		r.extraBytes += len(ext.Experts)
 	}
 
 	if ext.Drafted {
-		a.Accepted = new(ext.Accepted)
+		r.Accepted = new(ext.Accepted)
 	}
 	if ext.Counted {
-		reported := a.usageReport.Tokens()
-		a.PromptTokens = countOr(reported.Prompt, ext.Prompt)
-		a.OutputTokens = countOr(reported.Output, ext.Output)
-		a.Cached = countOr(reported.Cached, ext.Cached)
+		reported := r.usageReport.Tokens()
+		r.PromptTokens = countOr(reported.Prompt, ext.Prompt)
+		r.OutputTokens = countOr(reported.Output, ext.Output)
+		r.Cached = countOr(reported.Cached, ext.Cached)
 	}
 }
 

@@ -149,25 +149,25 @@ func parseClientItem(item gjson.Result, author itemAuthor, salt uint64) Message 
 }
 
 // parseOutputItem parses a complete output item.
-func (a *Reply) parseOutputItem(index int64, item gjson.Result) {
+func (r *Reply) parseOutputItem(index int64, item gjson.Result) {
 	switch kind, author := item.Get("type").Str, authorOf(item); {
 	case kind == "message":
 		text := textOf(item.Get("content"))
-		a.addText(asText(text))
-		a.outputItems = append(a.outputItems, outputItem{itemIDDigest(item), itemContentDigest(text)})
+		r.addText(asText(text))
+		r.outputItems = append(r.outputItems, outputItem{itemIDDigest(item), itemContentDigest(text)})
 	case kind == "reasoning":
-		a.addReasoning(asText(textOf(reasoningParts(item))))
-		a.hasReasoningBlock = true
+		r.addReasoning(asText(textOf(reasoningParts(item))))
+		r.hasReasoningBlock = true
 	case author == clientCall || author == serverCall:
 		name := asText(cmp.Or(item.Get("name").Str, strings.TrimSuffix(kind, "_call")))
-		a.addToolFragment(index, CallID(item), name, argumentsOf(item)).Server = author == serverCall
+		r.addToolFragment(index, CallID(item), name, argumentsOf(item)).Server = author == serverCall
 		if author == clientCall {
-			a.outputItems = append(a.outputItems, outputItem{itemIDDigest(item), itemContentDigest(CallID(item).Str)})
+			r.outputItems = append(r.outputItems, outputItem{itemIDDigest(item), itemContentDigest(CallID(item).Str)})
 		}
 	case author == toolResult: // the server has run that call
 		id := CallID(item).Str
-		for i := range a.Tools {
-			a.Tools[i].Server = a.Tools[i].Server || a.Tools[i].ID == id
+		for i := range r.Tools {
+			r.Tools[i].Server = r.Tools[i].Server || r.Tools[i].ID == id
 		}
 	}
 }

@@ -78,92 +78,92 @@ func NewReply(api API) *Reply {
 }
 
 // Text returns the generated text.
-func (a *Reply) Text() string { return a.text.String() }
+func (r *Reply) Text() string { return r.text.String() }
 
 // HasIDs reports whether the server returned the ids of the output.
-func (a *Reply) HasIDs() bool { return a.hasOutputIDs }
+func (r *Reply) HasIDs() bool { return r.hasOutputIDs }
 
 // IDsByChunk returns the id count of each chunk, or nil if unknown.
-func (a *Reply) IDsByChunk() []int32 {
+func (r *Reply) IDsByChunk() []int32 {
 	n := 0
-	for _, ids := range a.ChunkIDs {
+	for _, ids := range r.ChunkIDs {
 		n += int(ids)
 	}
-	if n != len(a.OutputIDs) || n == 0 {
+	if n != len(r.OutputIDs) || n == 0 {
 		return nil
 	}
-	return a.ChunkIDs
+	return r.ChunkIDs
 }
 
 // FirstMs returns the time of the first content, or NaN.
-func (a *Reply) FirstMs() float64 {
-	if len(a.ChunkMs) == 0 {
+func (r *Reply) FirstMs() float64 {
+	if len(r.ChunkMs) == 0 {
 		return math.NaN()
 	}
-	return a.ChunkMs[0]
+	return r.ChunkMs[0]
 }
 
 // Whole parses a non-streaming response that was complete at ms.
-func (a *Reply) Whole(body []byte, ms float64) {
+func (r *Reply) Whole(body []byte, ms float64) {
 	root, ok := jsonObject(nil).parse(body)
 	if !ok {
-		a.Fail("unreadable", "the response is not JSON")
+		r.Fail("unreadable", "the response is not JSON")
 		return
 	}
 
-	a.parseChunk(ms, func() {
-		if !a.parseError(root) {
-			a.parser.parseResponse(root, a)
+	r.parseChunk(ms, func() {
+		if !r.parseError(root) {
+			r.parser.parseResponse(root, r)
 		}
 	})
-	a.Ended = a.Failure == ""
+	r.Ended = r.Failure == ""
 }
 
 // Event parses the data of a stream event that arrived at ms.
-func (a *Reply) Event(data []byte, ms float64) {
+func (r *Reply) Event(data []byte, ms float64) {
 	data = bytes.TrimSpace(data)
 	if len(data) == 0 || string(data) == "[DONE]" { // empty events keep a connection alive
-		a.Ended = a.Ended || len(data) > 0
+		r.Ended = r.Ended || len(data) > 0
 		return
 	}
 
-	root, ok := a.chunkMembers.parse(data)
+	root, ok := r.chunkMembers.parse(data)
 	if !ok {
-		a.Fail("unreadable", "an event is not JSON")
+		r.Fail("unreadable", "an event is not JSON")
 		return
 	}
 
-	a.chunkMembers = root
-	a.parseChunk(ms, func() {
-		if !a.parseError(root) {
-			a.parser.parseEvent(root, a)
+	r.chunkMembers = root
+	r.parseChunk(ms, func() {
+		if !r.parseError(root) {
+			r.parser.parseEvent(root, r)
 		}
 	})
 }
 
 // parseChunk calls read to parse a chunk, and records the chunk's time if it has content or token ids. Ids that arrive
 // all at once in a final event say nothing about when they were generated, so they alone do not count as a chunk.
-func (a *Reply) parseChunk(ms float64, read func()) {
-	numIDsBefore := len(a.OutputIDs)
-	a.nowMs = ms
-	a.chunkHasContent = false
-	a.chunkHasAllIDs = false
-	read()
-	if abort := servers.AbortMessage(a.Finish); abort != "" {
-		a.Fail("error_in_answer", abort)
+func (r *Reply) parseChunk(ms float64, parse func()) {
+	numIDsBefore := len(r.OutputIDs)
+	r.nowMs = ms
+	r.chunkHasContent = false
+	r.chunkHasAllIDs = false
+	parse()
+	if abort := servers.AbortMessage(r.Finish); abort != "" {
+		r.Fail("error_in_answer", abort)
 	}
 
-	numNewIDs := len(a.OutputIDs) - numIDsBefore
-	idsTellTime := !a.Ended && (!a.chunkHasAllIDs || a.ChunkMs == nil)
-	if a.chunkHasContent || (numNewIDs > 0 && idsTellTime) {
-		a.ChunkMs = append(a.ChunkMs, ms)
-		a.ChunkIDs = append(a.ChunkIDs, int32(numNewIDs))
+	numNewIDs := len(r.OutputIDs) - numIDsBefore
+	idsTellTime := !r.Ended && (!r.chunkHasAllIDs || r.ChunkMs == nil)
+	if r.chunkHasContent || (numNewIDs > 0 && idsTellTime) {
+		r.ChunkMs = append(r.ChunkMs, ms)
+		r.ChunkIDs = append(r.ChunkIDs, int32(numNewIDs))
 	}
 }
 
 // parseError records an error object and reports whether there was one. Servers such as vLLM also send
 // errors inside streams with status 200.
-func (a *Reply) parseError(root jsonObject) bool {
+func (r *Reply) parseError(root jsonObject) bool {
 	e := root.get("error")
 	if root.get("object").Str == "error" { // the error is the object itself
 		e = asText(root.get("message").Str)
@@ -176,37 +176,37 @@ func (a *Reply) parseError(root jsonObject) bool {
 	if e.Type == gjson.String {
 		message = e.Str
 	}
-	a.Fail("error_in_answer", message)
+	r.Fail("error_in_answer", message)
 	return true
 }
 
 // Fail marks the response as failed. The first error wins.
-func (a *Reply) Fail(reason, message string) {
-	if a.Failure == "" {
-		a.Failure, a.Message = reason, strings.Clone(message)
+func (r *Reply) Fail(reason, message string) {
+	if r.Failure == "" {
+		r.Failure, r.Message = reason, strings.Clone(message)
 	}
 }
 
-func (a *Reply) addText(v gjson.Result) {
+func (r *Reply) addText(v gjson.Result) {
 	if v.Type == gjson.String && v.Str != "" {
-		a.text.WriteString(v.Str)
-		a.chunkHasContent = true
+		r.text.WriteString(v.Str)
+		r.chunkHasContent = true
 	}
 }
 
-func (a *Reply) addReasoning(v gjson.Result) {
+func (r *Reply) addReasoning(v gjson.Result) {
 	if v.Type == gjson.String && v.Str != "" {
-		a.reasoning.WriteString(v.Str)
-		a.chunkHasContent = true
+		r.reasoning.WriteString(v.Str)
+		r.chunkHasContent = true
 	}
 }
 
 // parseCommonFields parses the top-level fields that all APIs share.
-func (a *Reply) parseCommonFields(root jsonObject) {
-	setString(&a.ID, root.get("id"))
-	setString(&a.Model, root.get("model"))
+func (r *Reply) parseCommonFields(root jsonObject) {
+	setString(&r.ID, root.get("id"))
+	setString(&r.Model, root.get("model"))
 	if m := root.get("metrics"); m.IsObject() && gjson.Valid(m.Raw) {
-		a.Metrics = json.RawMessage(m.Raw)
+		r.Metrics = json.RawMessage(m.Raw)
 	}
 }
 
@@ -218,24 +218,24 @@ func setString(dst *string, v gjson.Result) {
 }
 
 // Size estimates the Reply's memory in bytes.
-func (a *Reply) Size() int {
-	return a.extraBytes + a.text.Len() + a.reasoning.Len() +
-		4*(len(a.PromptIDs)+len(a.OutputIDs)) + 12*len(a.ChunkMs) + 128*len(a.Tools)
+func (r *Reply) Size() int {
+	return r.extraBytes + r.text.Len() + r.reasoning.Len() +
+		4*(len(r.PromptIDs)+len(r.OutputIDs)) + 12*len(r.ChunkMs) + 128*len(r.Tools)
 }
 
 // addUsage parses usage objects.
-func (a *Reply) addUsage(objects ...gjson.Result) {
+func (r *Reply) addUsage(objects ...gjson.Result) {
 	for _, u := range objects {
 		if u.IsObject() {
-			a.usageReport.Add(u)
-			t := a.usageReport.Tokens()
-			a.PromptTokens = t.Prompt
-			a.OutputTokens = t.Output
-			a.Cached = t.Cached
-			a.Corrected = t.Corrected
+			r.usageReport.Add(u)
+			t := r.usageReport.Tokens()
+			r.PromptTokens = t.Prompt
+			r.OutputTokens = t.Output
+			r.Cached = t.Cached
+			r.Corrected = t.Corrected
 			details := firstPresent(u, "prompt_tokens_details", "input_tokens_details")
 			if n := firstPresent(details, "image_tokens", "multimodal_tokens.image").Int(); n > 0 { // SGLang's name, and vLLM's
-				a.ImageTokens = int32(min(n, math.MaxInt32))
+				r.ImageTokens = int32(min(n, math.MaxInt32))
 			}
 		}
 	}
@@ -243,57 +243,57 @@ func (a *Reply) addUsage(objects ...gjson.Result) {
 
 // addToolFragment adds a fragment to the tool call with an index in the stream. Some servers give all tool calls the
 // same index, so a new id with a name starts a new tool call.
-func (a *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolCall {
-	i, ok := a.toolByStreamIndex[index]
+func (r *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolCall {
+	i, ok := r.toolByStreamIndex[index]
 	namesCall := name.Str != "" && id.Str != ""
-	isOtherCall := ok && namesCall && a.Tools[i].ID != "" && id.Str != a.Tools[i].ID
+	isOtherCall := ok && namesCall && r.Tools[i].ID != "" && id.Str != r.Tools[i].ID
 	if !ok || isOtherCall {
-		i = len(a.Tools)
-		a.toolByStreamIndex[index] = i
-		a.Tools = append(a.Tools, ToolCall{argsBuilder: new(strings.Builder)})
+		i = len(r.Tools)
+		r.toolByStreamIndex[index] = i
+		r.Tools = append(r.Tools, ToolCall{argsBuilder: new(strings.Builder)})
 	}
 
-	t := &a.Tools[i]
-	setString(&t.ID, id)
-	setString(&t.Name, name)
+	tool := &r.Tools[i]
+	setString(&tool.ID, id)
+	setString(&tool.Name, name)
 	switch {
 	case args.Str != "": // replaces the empty object with which Anthropic starts a block
-		t.argsBuilder.WriteString(args.Str)
-		t.Args = t.argsBuilder.String()
+		tool.argsBuilder.WriteString(args.Str)
+		tool.Args = tool.argsBuilder.String()
 	case args.Type == gjson.JSON:
-		t.Args = strings.Clone(args.Raw)
+		tool.Args = strings.Clone(args.Raw)
 	}
 
-	t.Ms, t.Output = a.nowMs, int32(len(a.OutputIDs))
-	a.chunkHasContent = true
-	a.extraBytes += len(id.Raw) + len(name.Raw) + len(args.Raw)
-	return t
+	tool.Ms, tool.Output = r.nowMs, int32(len(r.OutputIDs))
+	r.chunkHasContent = true
+	r.extraBytes += len(id.Raw) + len(name.Raw) + len(args.Raw)
+	return tool
 }
 
 // Hidden returns how many output tokens are reasoning that the response withholds or only summarizes. If the server
 // does not count reasoning tokens, as Anthropic's does not, they are the output tokens that the visible text does not
 // explain.
-func (a *Reply) Hidden() int32 {
+func (r *Reply) Hidden() int32 {
 	const usualBytesPerToken, minBytesPerToken = 4, 2
-	tokens := int(a.usageReport.Reasoning())
-	if tokens < 0 && a.hasReasoningBlock {
-		visibleBytes := a.text.Len()
-		for i := range a.Tools {
-			visibleBytes += len(a.Tools[i].Name) + len(a.Tools[i].Args)
+	tokens := int(r.usageReport.Reasoning())
+	if tokens < 0 && r.hasReasoningBlock {
+		visibleBytes := r.text.Len()
+		for i := range r.Tools {
+			visibleBytes += len(r.Tools[i].Name) + len(r.Tools[i].Args)
 		}
-		tokens = int(a.OutputTokens) - (visibleBytes+usualBytesPerToken-1)/usualBytesPerToken
+		tokens = int(r.OutputTokens) - (visibleBytes+usualBytesPerToken-1)/usualBytesPerToken
 	}
 
 	// Nothing is hidden if the reasoning that is shown is long enough to be all of it.
-	if a.reasoning.Len() >= minBytesPerToken*tokens {
+	if r.reasoning.Len() >= minBytesPerToken*tokens {
 		return 0
 	}
 	return int32(tokens)
 }
 
 // AtLimit reports whether the response was ended by its token limit.
-func (a *Reply) AtLimit() bool {
-	switch a.Finish {
+func (r *Reply) AtLimit() bool {
+	switch r.Finish {
 	case "length", "max_tokens", "max_output_tokens":
 		return true
 	}
@@ -301,41 +301,41 @@ func (a *Reply) AtLimit() bool {
 }
 
 // ChatMessage returns the response as a chat message.
-func (a *Reply) ChatMessage() json.RawMessage { return a.chatMessageWith(a.Text()) }
+func (r *Reply) ChatMessage() json.RawMessage { return r.chatMessageWith(r.Text()) }
 
 // TrimmedMessage is like ChatMessage, but trims whitespace around the text.
-func (a *Reply) TrimmedMessage() json.RawMessage {
-	return a.chatMessageWith(strings.TrimSpace(a.Text()))
+func (r *Reply) TrimmedMessage() json.RawMessage {
+	return r.chatMessageWith(strings.TrimSpace(r.Text()))
 }
 
-func (a *Reply) chatMessageWith(text string) json.RawMessage {
-	m := chatTurn{Role: "assistant", Thoughts: a.reasoning.String(), Content: text}
-	for _, t := range a.Tools {
+func (r *Reply) chatMessageWith(text string) json.RawMessage {
+	m := chatTurn{Role: "assistant", Thoughts: r.reasoning.String(), Content: text}
+	for _, t := range r.Tools {
 		m.Calls = append(m.Calls, functionCall(t.ID, t.Name, t.Args))
 	}
 	return marshal(m)
 }
 
 // addOutputIDs appends output ids.
-func (a *Reply) addOutputIDs(v gjson.Result) {
+func (r *Reply) addOutputIDs(v gjson.Result) {
 	if v.IsArray() {
-		a.OutputIDs = a.appendIDsOrFail(a.OutputIDs, v)
-		a.hasOutputIDs = true
+		r.OutputIDs = r.appendIDsOrFail(r.OutputIDs, v)
+		r.hasOutputIDs = true
 	}
 }
 
 // setPromptIDs sets the prompt ids, once.
-func (a *Reply) setPromptIDs(v gjson.Result) {
-	if v.IsArray() && a.PromptIDs == nil {
-		a.PromptIDs = a.appendIDsOrFail([]uint32{}, v)
+func (r *Reply) setPromptIDs(v gjson.Result) {
+	if v.IsArray() && r.PromptIDs == nil {
+		r.PromptIDs = r.appendIDsOrFail([]uint32{}, v)
 	}
 }
 
 // appendIDsOrFail appends the ids in an array. Any other element makes the response unreadable.
-func (a *Reply) appendIDsOrFail(dst []uint32, v gjson.Result) []uint32 {
+func (r *Reply) appendIDsOrFail(dst []uint32, v gjson.Result) []uint32 {
 	dst, ok := appendIDs(dst, v.Raw)
 	if !ok {
-		a.Fail("unreadable", "token ids are not integers")
+		r.Fail("unreadable", "token ids are not integers")
 	}
 	return dst
 }

@@ -44,25 +44,25 @@ func isUUID(key string) bool {
 }
 
 // parseResponseFields parses the fields of a response other than its items.
-func (a *Reply) parseResponseFields(body jsonObject) {
-	a.parseCommonFields(body)
-	a.addUsage(body.get("usage"))
-	setString(&a.Finish, body.get("status"))
-	setString(&a.Finish, body.get("incomplete_details").Get("reason"))
+func (r *Reply) parseResponseFields(body jsonObject) {
+	r.parseCommonFields(body)
+	r.addUsage(body.get("usage"))
+	setString(&r.Finish, body.get("status"))
+	setString(&r.Finish, body.get("incomplete_details").Get("reason"))
 
 	// vLLM has the ids here, if the client asks with enable_response_messages.
 	if in, out := body.get("input_messages").Get("0.tokens"), body.get("output_messages").Get("0.tokens"); in.IsArray() &&
 		out.IsArray() {
-		a.setPromptIDs(in)
-		a.addOutputIDs(out)
+		r.setPromptIDs(in)
+		r.addOutputIDs(out)
 	}
 }
 
 // parseOutputItems reads the items of an output.
-func (a *Reply) parseOutputItems(output gjson.Result) {
+func (r *Reply) parseOutputItems(output gjson.Result) {
 	index := int64(0)
 	output.ForEach(func(_, item gjson.Result) bool {
-		a.parseOutputItem(index, item)
+		r.parseOutputItem(index, item)
 		index++
 		return true
 	})
@@ -72,10 +72,10 @@ func (a *Reply) parseOutputItems(output gjson.Result) {
 func parseResponsesEvent(data jsonObject, reply *Reply) {
 	switch kind := data.get("type").Str; {
 	case kind == "response.completed" || kind == "response.incomplete":
-		r := jsonObject(nil).read(data.get("response"))
-		reply.parseResponseFields(r)
+		response := jsonObject(nil).read(data.get("response"))
+		reply.parseResponseFields(response)
 		if reply.text.Len()+reply.reasoning.Len()+len(reply.Tools) == 0 { // no items came before
-			reply.parseOutputItems(r.get("output"))
+			reply.parseOutputItems(response.get("output"))
 		}
 		reply.Ended = true
 	case kind == "response.failed":

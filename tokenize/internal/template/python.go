@@ -60,7 +60,7 @@ func JSON(v jinja.Value, options map[string]jinja.Value) string {
 }
 
 // format formats v. line is the newline and indentation of the current level.
-func (n notation) format(v jinja.Value, line string) string {
+func (n notation) format(v jinja.Value, lineBreak string) string {
 	switch {
 	case v.IsString():
 		return n.quote(v.AsString())
@@ -75,9 +75,9 @@ func (n notation) format(v jinja.Value, line string) string {
 	case v.IsList():
 		var items []string
 		for _, item := range v.AsList().Items {
-			items = append(items, n.format(item, line+n.indent))
+			items = append(items, n.format(item, lineBreak+n.indent))
 		}
-		return n.enclose("[", items, "]", line)
+		return n.enclose("[", items, "]", lineBreak)
 	case v.IsDict():
 		var items []string
 		keys := v.AsDict().OrderedKeys()
@@ -86,19 +86,19 @@ func (n notation) format(v jinja.Value, line string) string {
 		}
 		for _, key := range keys {
 			value, _ := v.AsDict().Get(key)
-			items = append(items, n.quote(key)+n.colon+n.format(value, line+n.indent))
+			items = append(items, n.quote(key)+n.colon+n.format(value, lineBreak+n.indent))
 		}
-		return n.enclose("{", items, "}", line)
+		return n.enclose("{", items, "}", lineBreak)
 	}
 	return n.noneText
 }
 
-func (n notation) enclose(begin string, items []string, end, line string) string {
+func (n notation) enclose(begin string, items []string, end, lineBreak string) string {
 	if n.indent == "" || len(items) == 0 {
 		return begin + strings.Join(items, n.comma) + end
 	}
-	inner := line + n.indent
-	return begin + inner + strings.Join(items, n.comma+inner) + line + end
+	inner := lineBreak + n.indent
+	return begin + inner + strings.Join(items, n.comma+inner) + lineBreak + end
 }
 
 // pythonFloat returns the shortest form that round-trips, with a decimal point or an exponent.
@@ -115,16 +115,16 @@ func pythonFloat(f float64) string {
 
 // escapeString backslash-escapes the characters in special and the common control characters. other
 // formats the rest.
-func escapeString(text string, special string, other func(r rune) string) string {
+func escapeString(text string, specialChars string, formatOther func(r rune) string) string {
 	var b strings.Builder
 	for _, r := range text {
 		switch i := strings.IndexRune("\n\r\t\b\f", r); {
-		case strings.ContainsRune(special, r):
+		case strings.ContainsRune(specialChars, r):
 			b.WriteString(`\` + string(r))
 		case i >= 0:
 			b.WriteString(`\` + "nrtbf"[i:i+1])
 		default:
-			b.WriteString(other(r))
+			b.WriteString(formatOther(r))
 		}
 	}
 	return b.String()

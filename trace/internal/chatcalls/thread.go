@@ -37,25 +37,25 @@ type Thread struct {
 
 // Add sets the text of n. reply is nil if the format has no responses.
 func (t *Thread) Add(p *readerkit.Pass, n *trace.Node, prompt []*Message, tools json.RawMessage, reply *Message) {
-	c := Call{API: "chat", Tools: tools, Reply: reply}
-	for c.Keep < min(len(prompt), len(t.prevPrompt)) &&
-		(prompt[c.Keep] == t.prevPrompt[c.Keep] ||
-			reflect.DeepEqual(prompt[c.Keep], t.prevPrompt[c.Keep])) {
-		c.Keep++
+	call := Call{API: "chat", Tools: tools, Reply: reply}
+	for call.Keep < min(len(prompt), len(t.prevPrompt)) &&
+		(prompt[call.Keep] == t.prevPrompt[call.Keep] ||
+			reflect.DeepEqual(prompt[call.Keep], t.prevPrompt[call.Keep])) {
+		call.Keep++
 	}
-	c.Messages = prompt[c.Keep:]
+	call.Messages = prompt[call.Keep:]
 
 	// A call inherits the tools of the call that it extends, so dropping them takes an empty list.
-	if c.Keep > 0 {
-		c.Extends = t.prevCallID
+	if call.Keep > 0 {
+		call.Extends = t.prevCallID
 		if bytes.Equal(tools, t.prevTools) {
-			c.Tools = nil
+			call.Tools = nil
 		} else if tools == nil {
-			c.Tools = json.RawMessage("[]")
+			call.Tools = json.RawMessage("[]")
 		}
 	}
 
-	c.Set(p, n)
+	call.Set(p, n)
 	*t = Thread{n.ID, prompt, tools}
 }
 

@@ -25,11 +25,11 @@ type Turn struct {
 }
 
 // Context returns the number of input and output tokens of the previous turn.
-func (u *Turn) Context() int {
-	if u.Previous == nil {
+func (t *Turn) Context() int {
+	if t.Previous == nil {
 		return 0
 	}
-	return int(u.Previous.InputTokens) + int(u.Previous.OutputTokens)
+	return int(t.Previous.InputTokens) + int(t.Previous.OutputTokens)
 }
 
 // sessionChain tracks the latest turn of a session during flattening.
@@ -82,16 +82,16 @@ func (w *Writer) Flatten(t *trace.Task) iter.Seq[*Turn] {
 }
 
 // setTimeAndPause sets the time and the pause of a turn that continues a chain after a gap.
-func (w *Writer) setTimeAndPause(turn *Turn, c *sessionChain, gapMs float64) {
-	n, prevStartMs := turn.Node, c.lastStartMs
+func (w *Writer) setTimeAndPause(turn *Turn, chain *sessionChain, gapMs float64) {
+	n, prevStartMs := turn.Node, chain.lastStartMs
 	turn.TimeMs = math.NaN()
 	if r := tasks.Recorded(n); r != nil && r.StartMs >= 0 && !(r.StartMs < prevStartMs) { // readers sort turns by time
-		turn.TimeMs, c.lastStartMs = r.StartMs, r.StartMs
+		turn.TimeMs, chain.lastStartMs = r.StartMs, r.StartMs
 	}
 
 	// A chain can only express a wait for the end of the previous turn. Other dependencies become a fixed pause.
 	if len(n.After) != 1 ||
-		n.After[0].From != c.lastNode ||
+		n.After[0].From != chain.lastNode ||
 		n.After[0].Trigger != trace.Completion {
 		w.Lose(true, "after")
 		turn.PauseMs = max(0, jsonrow.Micros(gapMs))

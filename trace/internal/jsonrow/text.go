@@ -268,12 +268,12 @@ func unescape(dst, text []byte) ([]byte, bool) {
 	return dst, true
 }
 
-// consumeLiteral consumes the literal w if it is next.
-func (s *Scanner) consumeLiteral(w string) bool {
+// consumeLiteral consumes the literal literal if it is next.
+func (s *Scanner) consumeLiteral(literal string) bool {
 	s.skipSpace()
-	if s.fault != nil || !bytes.HasPrefix(s.line[s.pos:], []byte(w)) {
+	if s.fault != nil || !bytes.HasPrefix(s.line[s.pos:], []byte(literal)) {
 		return false
 	}
-	s.pos += len(w)
+	s.pos += len(literal)
 	return true
 }

@@ -37,11 +37,11 @@ const (
 	LikeSalt
 )
 
-func (l FieldKind) String() string {
+func (k FieldKind) String() string {
 	return [...]string{"", "a count of tokens", "a count of cached tokens",
 		"a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt",
 		"a number of requests", "a sampling rate", "a number of outputs",
-		"images or other media", "an adapter", "a cache salt"}[l]
+		"images or other media", "an adapter", "a cache salt"}[k]
 }
 
 // SplitWords splits a name such as usage.cachedTokens into its words, in lower case.
@@ -102,13 +102,13 @@ func GuessFieldKind(name string) FieldKind {
 }
 
 // Fits reports whether a value, without JSON's quotes, fits the kind that its field's name suggests.
-func (l FieldKind) Fits(value string) bool {
+func (k FieldKind) Fits(value string) bool {
 	const maxNameLen = 200
-	if l.ChangesWork() {
-		return l.valueChangesWork(value)
+	if k.ChangesWork() {
+		return k.valueChangesWork(value)
 	}
 
-	switch l {
+	switch k {
 	case LikeNothing:
 		return false
 	case LikeModel, LikeSession:
@@ -122,7 +122,7 @@ func (l FieldKind) Fits(value string) bool {
 	}
 
 	n, err := strconv.ParseUint(strings.TrimSuffix(value, ".0"), 10, 31)
-	return err == nil && (n > 0 || l == LikeCached)
+	return err == nil && (n > 0 || k == LikeCached)
 }
 
 var nonNameValues = strings.Fields(`null NULL None NaN nan NA N/A n/a \N - true false True False`)
@@ -194,30 +194,30 @@ func InSample(n int) bool { return n < 256 || n%61 == 0 }
 
 // See notes a skipped field. value is JSON, or the text of a table's cell.
 func (u *UnreadFields) See(name string, value []byte) {
-	f := u.fields[name]
-	if f == nil {
+	field := u.fields[name]
+	if field == nil {
 		if len(u.fields) == maxUnreadFields {
 			return
 		}
-		f = u.add(strings.Clone(name)) // so that the caller's name need not be on the heap
+		field = u.add(strings.Clone(name)) // so that the caller's name need not be on the heap
 	}
 
 	switch {
-	case f.numObjects < 0 || len(value) == 0:
+	case field.numObjects < 0 || len(value) == 0:
 	case value[0] == '{':
 		// The fields of an object are noted under their dotted paths.
-		f.numObjects++
-		if InSample(f.numObjects-1) && strings.Count(name, ".") < maxUnreadDepth {
-			u.Sampled = u.Sampled || f.numObjects > 256
+		field.numObjects++
+		if InSample(field.numObjects-1) && strings.Count(name, ".") < maxUnreadDepth {
+			u.Sampled = u.Sampled || field.numObjects > 256
 			for key, inner := range gjson.ParseBytes(value).ForEach {
 				u.See(name+"."+key.Str, []byte(inner.Raw))
 			}
 		}
-	case f.kind == LikeNothing || f.hasFittingValue:
-	case f.kind == LikeModel:
-		f.countModel(value)
+	case field.kind == LikeNothing || field.hasFittingValue:
+	case field.kind == LikeModel:
+		field.countModel(value)
 	default:
-		f.hasFittingValue = f.kind.Fits(strings.Trim(string(value), `"`))
+		field.hasFittingValue = field.kind.Fits(strings.Trim(string(value), `"`))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // workFieldPatterns match the words of the names of fields that change the work of a row, and that no reader models.
 // The first matches a whole path, and the others its last name.
 var workFieldPatterns = []struct {
-	look FieldKind
+	kind FieldKind
 	name *regexp.Regexp
 }{
 	{LikeRepeats, regexp.MustCompile(
@@ -38,12 +38,12 @@ func guessWorkKind(name string) FieldKind {
 	for _, pattern := range workFieldPatterns {
 		isTopLevel := lastName == words(name)
 		// A nested count counts something else, a nested rate may be that of audio, and "image" may be a container's.
-		needsTopLevel := pattern.look == LikeRepeats ||
-			pattern.look == LikeSampling ||
+		needsTopLevel := pattern.kind == LikeRepeats ||
+			pattern.kind == LikeSampling ||
 			lastName == "image" ||
 			lastName == "audio"
 		if pattern.name.MatchString(lastName) && (isTopLevel || !needsTopLevel) {
-			return pattern.look
+			return pattern.kind
 		}
 	}
 	return LikeNothing
@@ -51,12 +51,12 @@ func guessWorkKind(name string) FieldKind {
 
 // ChangesWork reports whether a field of this kind makes a row stand for other work than one text request with its
 // counts.
-func (l FieldKind) ChangesWork() bool { return l >= LikeRepeats }
+func (k FieldKind) ChangesWork() bool { return k >= LikeRepeats }
 
 // valueChangesWork reports whether a value of such a field does so.
-func (l FieldKind) valueChangesWork(value string) bool {
+func (k FieldKind) valueChangesWork(value string) bool {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
-	switch l {
+	switch k {
 	case LikeRepeats, LikeChoices:
 		return err == nil && n > 1
 	case LikeSampling:

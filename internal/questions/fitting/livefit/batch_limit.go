@@ -62,7 +62,7 @@ func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
 
 // findBatchLimit sends growing bursts, until one shows the limit, meets other traffic or is refused in part.
 func (p *Probe) findBatchLimit(
-	ctx context.Context, status *statusClient, largest Load, o Options,
+	ctx context.Context, status *statusClient, largest Load, opts Options,
 ) (burstResult, error) {
 	result := burstResult{Tried: largest.Clients}
 	burst := largest
@@ -72,7 +72,7 @@ func (p *Probe) findBatchLimit(
 		burst.Name = fmt.Sprint("burst of ", burst.Clients)
 
 		stop := status.watchActivity(ctx)
-		saved, err := p.replay(ctx, status, burst, "", o)
+		saved, err := p.replay(ctx, status, burst, "", opts)
 		running, isLimit := peakRunning(stop())
 		isRefused := errors.Is(err, errRequestsFailed)
 		if err != nil && !isRefused {
@@ -84,7 +84,7 @@ func (p *Probe) findBatchLimit(
 		result.Running = max(result.Running, running)
 
 		if isRefused {
-			o.Say(usererr.Of(err).OneLine())
+			opts.Say(usererr.Of(err).OneLine())
 		}
 		if isRefused || saved.Disturbed != "" {
 			break

@@ -136,27 +136,27 @@ type Options struct {
 }
 
 // Measure prints the plan, and replays the loads that the folder lacks. After an error, the folder keeps the finished runs.
-func (p *Probe) Measure(ctx context.Context, o Options) error {
-	status := newStatusClient(p.Server.URL, &o.Live)
+func (p *Probe) Measure(ctx context.Context, opts Options) error {
+	status := newStatusClient(p.Server.URL, &opts.Live)
 	defer status.client.Close()
-	o.Say(fmt.Sprintf("measuring %s: %s", p.Server.URL, run.DescribeSystem(p.plan)))
+	opts.Say(fmt.Sprintf("measuring %s: %s", p.Server.URL, run.DescribeSystem(p.plan)))
 
 	// Saved runs count only if the server is unchanged, and has generated nothing since.
 	activity := status.readActivity(ctx)
 	if !p.index.isCurrent(activity) || !p.index.matchesServer(p.reportedServer) {
 		if p.index.Runs != nil {
-			o.Say("the runs in " + p.dir + " will be replaced: the server's counters do not show that it is unchanged")
+			opts.Say("the runs in " + p.dir + " will be replaced: the server's counters do not show that it is unchanged")
 		}
 		p.index = runIndex{Server: *p.reportedServer, Outputs: activity.Outputs, Started: activity.Started}
 	}
 
-	missing, err := p.updatePlan(ctx, o)
+	missing, err := p.updatePlan(ctx, opts)
 	if err != nil {
 		return err
 	}
 	burst := p.plannedBurst(activity)
 	if burst.Clients > 0 {
-		o.Say(fmt.Sprintf("  first, if it is idle, bursts of up to %s requests of %d + %d tokens find its batch limit",
+		opts.Say(fmt.Sprintf("  first, if it is idle, bursts of up to %s requests of %d + %d tokens find its batch limit",
 			human.Count(float64(burst.Clients)), burst.Input, burst.Output))
 	} else if missing == nil {
 		return nil
@@ -164,11 +164,11 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 
 	// Check the server before sending it any load.
 	isBusy := status.isBusy(ctx)
-	if isBusy && !o.WhileBusy {
+	if isBusy && !opts.WhileBusy {
 		err = usererr.New("%s is serving requests, which the measurement would slow down", p.Server.URL).
 			Remedy(busyRemedy)
 	} else if !activity.Frontend { // a frontend names its workers only after a load, so replay checks it
-		err = p.checkInstances(activity, o)
+		err = p.checkInstances(activity, opts)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return err
@@ -180,7 +180,7 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	if err := p.index.write(p.dir); err != nil {
 		return err
 	}
-	err = p.sendLoads(ctx, status, burst, missing, o)
+	err = p.sendLoads(ctx, status, burst, missing, opts)
 
 	// An interrupted load has moved the server's counter. Save its value, so that the finished runs stay current.
 	if ctx.Err() != nil {
@@ -192,26 +192,26 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 }
 
 // sendLoads replays the warm-up, any bursts, and the missing loads.
-func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load, missing []Load, o Options) error {
-	warmUp, err := p.replay(ctx, status, warmUpFor(p.Loads), "", o)
+func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load, missing []Load, opts Options) error {
+	warmUp, err := p.replay(ctx, status, warmUpFor(p.Loads), "", opts)
 	if err != nil {
 		return err
 	}
 
 	// The batch limit that the bursts find may change the loads.
 	if burst.Clients > 0 && warmUp.Disturbed == "" {
-		p.index.Batch, err = p.findBatchLimit(ctx, status, burst, o)
+		p.index.Batch, err = p.findBatchLimit(ctx, status, burst, opts)
 		if err != nil {
 			return err
 		}
-		missing, err = p.updatePlan(ctx, o)
+		missing, err = p.updatePlan(ctx, opts)
 		if err != nil {
 			return err
 		}
 	}
 
 	for _, load := range missing {
-		if err := p.replayAndSave(ctx, status, load, o); err != nil {
+		if err := p.replayAndSave(ctx, status, load, opts); err != nil {
 			return err
 		}
 	}
@@ -219,12 +219,12 @@ func (p *Probe) sendLoads(ctx context.Context, status *statusClient, burst Load,
 }
 
 // replayAndSave replays a load into its own folder, and adds the run to the index, in the order of p.Loads.
-func (p *Probe) replayAndSave(ctx context.Context, status *statusClient, load Load, o Options) error {
+func (p *Probe) replayAndSave(ctx context.Context, status *statusClient, load Load, opts Options) error {
 	dir := filepath.Join(p.dir, load.Name)
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	saved, err := p.replay(ctx, status, load, dir, o)
+	saved, err := p.replay(ctx, status, load, dir, opts)
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
@@ -238,7 +238,7 @@ func (p *Probe) replayAndSave(ctx context.Context, status *statusClient, load Lo
 
 // updatePlan plans the loads, drops the runs that no longer count, and returns the loads that are to be measured.
 // It prints each load that was not in the plan of its previous call.
-func (p *Probe) updatePlan(ctx context.Context, o Options) (missing []Load, err error) {
+func (p *Probe) updatePlan(ctx context.Context, opts Options) (missing []Load, err error) {
 	var printedLoads []Load
 	if p.predictedMs != nil { // nil until the first call
 		printedLoads = p.Loads
@@ -247,7 +247,7 @@ func (p *Probe) updatePlan(ctx context.Context, o Options) (missing []Load, err 
 	if err := p.replan(p.index.Batch); err != nil {
 		return nil, err
 	}
-	p.dropUnusableRuns(o)
+	p.dropUnusableRuns(opts)
 
 	const rampFactor = 1.15 // allows for the gradual start of the clients
 	p.predictedMs = map[Load]float64{}
@@ -264,7 +264,7 @@ func (p *Probe) updatePlan(ctx context.Context, o Options) (missing []Load, err 
 		}
 
 		if !slices.Contains(printedLoads, load) {
-			o.Say(fmt.Sprintf("  %-5s %s of %d + %d tokens, %d at a time: %s",
+			opts.Say(fmt.Sprintf("  %-5s %s of %d + %d tokens, %d at a time: %s",
 				load.Name, human.Plural(load.Requests, "request"), load.Input, load.Output, load.Clients, state))
 		}
 	}
@@ -272,10 +272,10 @@ func (p *Probe) updatePlan(ctx context.Context, o Options) (missing []Load, err 
 }
 
 // dropUnusableRuns removes the runs from the index that are unreadable, no longer planned, or unacceptably disturbed.
-func (p *Probe) dropUnusableRuns(o Options) {
+func (p *Probe) dropUnusableRuns(opts Options) {
 	p.index.Runs = slices.DeleteFunc(p.index.Runs, func(r savedRun) bool {
 		_, err := rundir.Open(filepath.Join(p.dir, r.Name))
-		return err != nil || !slices.Contains(p.Loads, r.Load) || !p.toleratesDisturbance(r.Disturbed, o)
+		return err != nil || !slices.Contains(p.Loads, r.Load) || !p.toleratesDisturbance(r.Disturbed, opts)
 	})
 }
 
@@ -284,7 +284,7 @@ func (p *Probe) hasRun(load Load) bool {
 }
 
 // replay sends a load, and writes its run to dir. dir is "" for the warm-up and the bursts, which are not saved.
-func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir string, o Options) (savedRun, error) {
+func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir string, opts Options) (savedRun, error) {
 	settings := live.Defaults()
 	settings.Targets = []string{p.Server.URL}
 	settings.Model = p.Server.Model
@@ -300,8 +300,8 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 		settings.RampMs = gapMs * float64(load.Clients)
 	}
 
-	o.Live.Out = dir
-	replayer, err := live.Prepare(ctx, settings, load.trace(settings.Run), o.Live)
+	opts.Live.Out = dir
+	replayer, err := live.Prepare(ctx, settings, load.trace(settings.Run), opts.Live)
 	if err != nil {
 		return savedRun{}, cmp.Or(ctx.Err(), err)
 	}
@@ -324,9 +324,9 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 		p.index.Outputs = activityAfter.Outputs
 	}
 	if err == nil && activityAfter.Frontend {
-		err = p.checkInstances(activityAfter, o)
+		err = p.checkInstances(activityAfter, opts)
 	}
-	if err == nil && !p.toleratesDisturbance(disturbance, o) {
+	if err == nil && !p.toleratesDisturbance(disturbance, opts) {
 		err = usererr.New("during the load %s, the server %s, which would be mistaken for slower forward passes",
 			load.Name, disturbance).
 			Remedy(busyRemedy)
@@ -335,7 +335,7 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 		return savedRun{}, err
 	}
 
-	o.Say(fmt.Sprintf("%s: done in %s", load.Name, human.Duration(summary.DurationMs)))
+	opts.Say(fmt.Sprintf("%s: done in %s", load.Name, human.Duration(summary.DurationMs)))
 	return savedRun{
 		Load:      load,
 		AsText:    repetition.Fidelity.Text != nil,
@@ -346,8 +346,8 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 
 // toleratesDisturbance reports whether a run counts. disturbance is the clause of [Probe.otherTraffic] on what else
 // the server did, or "".
-func (p *Probe) toleratesDisturbance(disturbance string, o Options) bool {
-	return disturbance == "" || o.WhileBusy || (disturbance == unobservedClause && p.statesInstances())
+func (p *Probe) toleratesDisturbance(disturbance string, opts Options) bool {
+	return disturbance == "" || opts.WhileBusy || (disturbance == unobservedClause && p.statesInstances())
 }
 
 var errRequestsFailed = errors.New("requests failed")

@@ -89,7 +89,7 @@ func (c *statusClient) isBusy(ctx context.Context) bool {
 
 // checkInstances asks for the number of instances if the metrics cannot confirm it. The counter of an engine does,
 // by having all tokens of each load. A frontend names its workers, once they have answered.
-func (p *Probe) checkInstances(activity serverinfo.Activity, o Options) error {
+func (p *Probe) checkInstances(activity serverinfo.Activity, opts Options) error {
 	configured := 0
 	for i := range p.plan.Pools {
 		configured += p.plan.Pools[i].Instances
@@ -99,13 +99,13 @@ func (p *Probe) checkInstances(activity serverinfo.Activity, o Options) error {
 	p.index.Uncounted = !isConfirmed && p.Server.Workers == 0
 
 	switch {
-	case activity.Workers > configured && !o.WhileBusy:
+	case activity.Workers > configured && !opts.WhileBusy:
 		return usererr.New("%s has %d workers, but the configuration has %d",
 			p.Server.URL, activity.Workers, configured).
 			Remedy("Give their number with --instances %d.", activity.Workers)
 	case activity.Workers > configured: // workers of other models count too
 		p.index.Uncounted = true
-	case !isConfirmed && !p.statesInstances() && !o.WhileBusy:
+	case !isConfirmed && !p.statesInstances() && !opts.WhileBusy:
 		return usererr.New(
 			"%s has no counter that confirms that one server answers, and several would be mistaken for a fast one",
 			p.Server.URL).

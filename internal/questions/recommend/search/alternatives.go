@@ -39,21 +39,21 @@ func (sel *Selection) sizeAlternatives(
 
 // otherValueGroups lists the values that the best fleet lacks and that still need a fleet. Every GPU type and kind of
 // pools has been explored already.
-func (w *alternativeSearch) otherValueGroups() (groups []rivalGroup) {
-	for _, v := range w.otherValues(w.best) {
-		hasFleet := w.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
-		anyFleetWillDo := v.axis == space.PoolsAxis || !w.isShown(v.axis)
+func (s *alternativeSearch) otherValueGroups() (groups []rivalGroup) {
+	for _, v := range s.otherValues(s.best) {
+		hasFleet := s.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
+		anyFleetWillDo := v.axis == space.PoolsAxis || !s.isShown(v.axis)
 		explored := v.axis == tunable.GPU || (hasFleet && anyFleetWillDo)
 		if !explored {
 			shapes := slices.Concat(
-				w.space.ShapesWith(v.axis, v.label),
-				w.space.Beside(w.best.Shape, v.axis, v.label),
+				s.space.ShapesWith(v.axis, v.label),
+				s.space.Beside(s.best.Shape, v.axis, v.label),
 			)
 			groups = append(groups, rivalGroup{
 				shapes:      shapes,
 				axis:        v.axis,
-				isShown:     w.isShown(v.axis),
-				isRequested: w.scope.IsOwnAxis(v.axis),
+				isShown:     s.isShown(v.axis),
+				isRequested: s.scope.IsOwnAxis(v.axis),
 			})
 		}
 	}
@@ -61,15 +61,15 @@ func (w *alternativeSearch) otherValueGroups() (groups []rivalGroup) {
 }
 
 // measuredGroups returns the group of the measured shapes, unless the best fleet is one.
-func (w *alternativeSearch) measuredGroups() []rivalGroup {
-	if w.best.IsMeasured() {
+func (s *alternativeSearch) measuredGroups() []rivalGroup {
+	if s.best.IsMeasured() {
 		return nil
 	}
-	hasUnmeasuredPool := slices.ContainsFunc(w.space.Shapes(), func(shape *space.Shape) bool {
+	hasUnmeasuredPool := slices.ContainsFunc(s.space.Shapes(), func(shape *space.Shape) bool {
 		return shape.Kind == space.OnePool && !shape.IsMeasured()
 	})
 	return []rivalGroup{{
-		shapes:      lists.Filter(w.space.Shapes(), (*space.Shape).IsMeasured),
+		shapes:      lists.Filter(s.space.Shapes(), (*space.Shape).IsMeasured),
 		isShown:     true,
 		isRequested: hasUnmeasuredPool,
 	}}
@@ -96,24 +96,24 @@ type rivalGroup struct {
 // sizeGroup sizes the shape of a group that is most like the best fleet. If that never passes, it sizes the one that is
 // most like the best single pool. It searches the other shapes too if the user asked for the group, or if no
 // measured shape has passed.
-func (w *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (err error) {
+func (s *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (err error) {
 	var sized *Outcome
-	limit := UpTo(w.scope.MaxGPUs)
+	limit := UpTo(s.scope.MaxGPUs)
 	for _, subset := range [][]*space.Shape{group.shapes, space.OfKind(group.shapes, space.OnePool)} {
 		if sized != nil || subset == nil {
 			continue
 		}
 
-		reference := w.best
-		if w.bestSinglePool != nil &&
+		reference := s.best
+		if s.bestSinglePool != nil &&
 			len(space.OfKind(subset, space.OnePool)) == len(subset) &&
 			reference.Kind != space.OnePool {
-			reference = w.bestSinglePool
+			reference = s.bestSinglePool
 		}
 
-		sizer := w.baseSearch.newSizer(limit)
+		sizer := s.baseSearch.newSizer(limit)
 		if !group.isShown {
-			sizer.roughAboveCost = roughCostFactor * w.best.Cost()
+			sizer.roughAboveCost = roughCostFactor * s.best.Cost()
 		}
 		nearest := slices.MinFunc(subset, func(a, b *space.Shape) int {
 			return cmp.Compare(a.Differences(reference.Shape), b.Differences(reference.Shape))
@@ -132,12 +132,12 @@ func (w *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (er
 	// Once the group has a fleet, its search keeps the held values, unless the user has given the grid.
 	shapes := group.shapes
 	narrowed := lists.Filter(shapes, func(shape *space.Shape) bool {
-		return w.scope.HasHeldValues(shape, w.heldValues, group.axis)
+		return s.scope.HasHeldValues(shape, s.heldValues, group.axis)
 	})
-	if w.scope.Axes == nil && narrowed != nil && sized != nil {
+	if s.scope.Axes == nil && narrowed != nil && sized != nil {
 		shapes = narrowed
 	}
-	_, err = w.baseSearch.findAcrossCells(
-		ctx, shapes, limit.Below(sized), cmp.Or(sized, w.best))
+	_, err = s.baseSearch.findAcrossCells(
+		ctx, shapes, limit.Below(sized), cmp.Or(sized, s.best))
 	return err
 }

@@ -186,7 +186,7 @@ func steadyPrices(o *Outcome, r sweep.Repetition) (usdPerMillionOutput, usdPerMi
 // Once they have raised the answer by over a tenth, only hints are rough.
 // like is a guess of the size. It returns the run of s, which is [TrafficSources.Checks] or [TrafficSources.Hints], or nil.
 func (sel *Selection) Size(
-	ctx context.Context, s *Search, shape *space.Shape, like space.Candidate, limit Limit,
+	ctx context.Context, s *Search, shape *space.Shape, guess space.Candidate, limit Limit,
 ) (*Outcome, error) {
 	sizer := s.newSizer(limit)
 	uses := sel.Uses()
@@ -195,7 +195,7 @@ func (sel *Selection) Size(
 		sizer.roughAboveCost = 0
 	}
 
-	o, err := sizer.sizeFrom(ctx, shape, like)
+	o, err := sizer.sizeFrom(ctx, shape, guess)
 	if err != nil || o == nil || uses.Rivals == nil || isRough {
 		return o, err
 	}
@@ -209,11 +209,11 @@ func (sel *Selection) Size(
 
 // AtLeast returns a shape's run with the instances of another fleet, if o has fewer GPUs than
 // that fleet. Otherwise it returns o, which may be nil.
-func (sel *Selection) AtLeast(ctx context.Context, o, other *Outcome) (*Outcome, error) {
-	if o == nil || o.Cost() >= other.Cost() {
+func (sel *Selection) AtLeast(ctx context.Context, o, floor *Outcome) (*Outcome, error) {
+	if o == nil || o.Cost() >= floor.Cost() {
 		return o, nil
 	}
-	return sel.Uses().Checks.Try(ctx, o.Shape.WithCounts(other.Counts...))
+	return sel.Uses().Checks.Try(ctx, o.Shape.WithCounts(floor.Counts...))
 }
 
 // recordRefutation records in answer the first stage on which the winner fails.

@@ -101,8 +101,8 @@ func (f *finalPhase) findClosest(ctx context.Context) error {
 // sizeAllAlternatives compares the values of every axis, and a measured fleet with a best one that is not.
 func (f *finalPhase) sizeAllAlternatives(ctx context.Context) (err error) {
 	f.comparedAxes = f.space.Axes().Names()
-	f.best, err = f.sizeAlternatives(ctx, func(w *alternativeSearch) []rivalGroup {
-		return append(w.otherValueGroups(), w.measuredGroups()...)
+	f.best, err = f.sizeAlternatives(ctx, func(s *alternativeSearch) []rivalGroup {
+		return append(s.otherValueGroups(), s.measuredGroups()...)
 	})
 	return err
 }

@@ -34,7 +34,7 @@ const failsWhenRepeated = "the fleet misses the SLO under sustained traffic"
 // must also pass the stages that have refuted a candidate, and all stages if its own run has lacked the load.
 func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, error) {
 	trialBuilder := sel.scope.Lab
-	f := FleetOf(sel.scope, o)
+	fleet := FleetOf(sel.scope, o)
 	verdict := o.Verdict(&trialBuilder.Target)
 	for i, stage := range sel.stages {
 		if verdict.Misses() || (verdict == slo.Met && i >= sel.lastFailedStage) {
@@ -46,14 +46,14 @@ func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, err
 			return nil, err
 		}
 		if longer := t.Verdict(&trialBuilder.Target); longer.Misses() {
-			f.Reason = failsWhenRepeated
-			return f, nil
+			fleet.Reason = failsWhenRepeated
+			return fleet, nil
 		} else if longer == slo.Met {
 			verdict = longer
 		}
 	}
 
-	f.Meets = verdict == slo.Met
-	f.Reason = verdict.Reason()
-	return f, nil
+	fleet.Meets = verdict == slo.Met
+	fleet.Reason = verdict.Reason()
+	return fleet, nil
 }

@@ -66,14 +66,14 @@ func (l Limit) All(shape *space.Shape) iter.Seq[space.Candidate] {
 // Largest returns the candidates of a shape that use up the limit. A single pool has one. Several pools divide the
 // GPUs as those of like do. If like is nil or has other pools, there are up to three divisions: equal shares, and
 // a larger and a smaller share for the last pool.
-func (l Limit) Largest(shape *space.Shape, like *Outcome) (list []space.Candidate) {
+func (l Limit) Largest(shape *space.Shape, reference *Outcome) (list []space.Candidate) {
 	last := len(shape.Pools()) - 1
 	for _, weight := range []float64{1, 0.5, 1.5} {
 		c := space.Smallest(shape)
 		for pool := range last {
 			fraction := weight / float64(len(shape.Pools()))
-			if like != nil && len(like.Pools()) == len(shape.Pools()) {
-				fraction = float64(like.PoolGPUs(pool)) / float64(like.NumGPUs())
+			if reference != nil && len(reference.Pools()) == len(shape.Pools()) {
+				fraction = float64(reference.PoolGPUs(pool)) / float64(reference.NumGPUs())
 			}
 			instanceBound := l.maxInstances(space.Smallest(shape), pool) + 1
 			c = c.With(pool, max(1,

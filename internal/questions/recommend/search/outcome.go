@@ -91,61 +91,61 @@ func simplerFirst(a, b *Outcome) int {
 }
 
 // FleetOf describes an outcome. It returns nil unless the outcome, which may be nil, ran to its end.
-func FleetOf(scope *space.Scope, o *Outcome) *study.Fleet {
-	if o == nil || o.Status != study.OK {
+func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
+	if outcome == nil || outcome.Status != study.OK {
 		return nil
 	}
 
 	fleet := &study.Fleet{
-		System:              o.System(),
-		Deployments:         o.Deployments(),
-		GPUs:                *cmp.Or(o.GPUs, new(0.0)),
-		USDPerHour:          o.USDPerHour,
-		USDPerMillion:       study.FiniteOrNil(o.Figure(summarykey.USDPerMillionOutputTokens)),
-		USDPerMillionTokens: study.FiniteOrNil(o.Figure(summarykey.USDPerMillionTokens)),
-		Attainment:          o.Attainment,
-		Meets:               o.Passed,
-		Saturated:           o.Saturated,
-		WorstWindow:         o.WorstWindow,
-		LongPrompts:         o.LongPrompts,
-		Misses:              o.Misses,
-		Digest:              o.Digest,
-		Load:                o.Load,
-		Lowest:              o.Lowest,
-		MissedPeak:          o.MissedPeak,
-		Logged:              o.Logged,
-		Job:                 o.Job(),
-		Latency:             o.LatencyAt(&scope.Lab.Target),
-		Expected:            o.Expected(),
+		System:              outcome.System(),
+		Deployments:         outcome.Deployments(),
+		GPUs:                *cmp.Or(outcome.GPUs, new(0.0)),
+		USDPerHour:          outcome.USDPerHour,
+		USDPerMillion:       study.FiniteOrNil(outcome.Figure(summarykey.USDPerMillionOutputTokens)),
+		USDPerMillionTokens: study.FiniteOrNil(outcome.Figure(summarykey.USDPerMillionTokens)),
+		Attainment:          outcome.Attainment,
+		Meets:               outcome.Passed,
+		Saturated:           outcome.Saturated,
+		WorstWindow:         outcome.WorstWindow,
+		LongPrompts:         outcome.LongPrompts,
+		Misses:              outcome.Misses,
+		Digest:              outcome.Digest,
+		Load:                outcome.Load,
+		Lowest:              outcome.Lowest,
+		MissedPeak:          outcome.MissedPeak,
+		Logged:              outcome.Logged,
+		Job:                 outcome.Job(),
+		Latency:             outcome.LatencyAt(&scope.Lab.Target),
+		Expected:            outcome.Expected(),
 	}
-	if !o.Passed {
-		fleet.Reason = o.Verdict(&scope.Lab.Target).Reason()
+	if !outcome.Passed {
+		fleet.Reason = outcome.Verdict(&scope.Lab.Target).Reason()
 	}
 
-	isScreened := 0 < o.scaleFraction && o.scaleFraction < 1
-	fleet.Estimated = isScreened || o.onExcerpt
+	isScreened := 0 < outcome.scaleFraction && outcome.scaleFraction < 1
+	fleet.Estimated = isScreened || outcome.onExcerpt
 	if fleet.Estimated {
 		fleet.Job = nil // only a part of it ran
 	}
 
 	// A screening run had only some of the instances, so the size and the price come from the full configuration.
-	plan := o.Point.Plan
+	plan := outcome.Point.Plan
 	if isScreened {
-		fullSize, err := scope.Lab.Point(o.Base)
+		fullSize, err := scope.Lab.Point(outcome.Base)
 		if err != nil {
 			return nil
 		}
 		plan = fullSize.Plan
 		fleet.System = run.DescribeSystem(plan)
 		fleet.Deployments = plan.Deployments()
-		fleet.GPUs = float64(o.NumGPUs())
+		fleet.GPUs = float64(outcome.NumGPUs())
 		_, fleet.USDPerHour = trial.Cost(plan.Pools)
 	}
 
-	if o.Shape != nil {
-		fleet.Repairs = o.Repairs()
+	if outcome.Shape != nil {
+		fleet.Repairs = outcome.Repairs()
 	}
-	fleet.Settings = slices.DeleteFunc(sweep.ChangedSettings(o.Base, scope.Fixed), func(m study.Member) bool {
+	fleet.Settings = slices.DeleteFunc(sweep.ChangedSettings(outcome.Base, scope.Fixed), func(m study.Member) bool {
 		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !scope.UserAxes().Sets(scope.Fixed, m.Key)
 	})
 	fleet.Features = describeFeatures(plan, fleet.Settings)

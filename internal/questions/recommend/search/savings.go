@@ -66,10 +66,10 @@ func (sel *Selection) mayLead(cell space.Cell, best *Outcome) bool {
 // sizeWithLevers returns the cheapest fleet of a space that also passes the stages of the rivals, or nil. like is a
 // similar fleet, or nil.
 func (sel *Selection) sizeWithLevers(
-	ctx context.Context, sp *space.Space, limit Limit, like *Outcome,
+	ctx context.Context, sp *space.Space, limit Limit, similar *Outcome,
 ) (*Outcome, error) {
 	baseSearch := New(sp).withScreening()
-	first, err := baseSearch.findAcrossCells(ctx, sp.Shapes(), limit, like)
+	first, err := baseSearch.findAcrossCells(ctx, sp.Shapes(), limit, similar)
 	rivals := sel.Uses().Rivals
 	if err != nil || first == nil || rivals == nil {
 		return first, err
@@ -80,7 +80,7 @@ func (sel *Selection) sizeWithLevers(
 	if err == nil && costsMore(o, first) { // other shapes may do better at the size that the copies need
 		var other *Outcome
 		other, err = onCopies.findAcrossCells(
-			ctx, sp.Shapes(), limit.Below(o), cmp.Or(o, like, first))
+			ctx, sp.Shapes(), limit.Below(o), cmp.Or(o, similar, first))
 		o = betterPassing(o, other)
 	}
 

@@ -162,7 +162,7 @@ func (sel *Selection) Moves(
 	ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, limit Limit,
 ) (*study.Dependence, error) {
 	const firstGuessFactor = 1.4
-	s := sel.Under(sensitivity, fleet)
+	caseSearch := sel.Under(sensitivity, fleet)
 	dependence := sensitivity.Dependence()
 
 	probe := limit.Largest(fleet.Shape, fleet)[0]
@@ -176,7 +176,7 @@ func (sel *Selection) Moves(
 
 	// One trial of the probe shows whether the fleet's own shape moves the answer. If so, the sizer finds the new size.
 	var sameShape *Outcome
-	sizer := s.newTenthSizer(limit)
+	sizer := caseSearch.newSensitivitySizer(limit)
 	if dependence.Harder || limit.allows(probe) { // otherwise the fleet cannot shrink
 		o, err := sizer.trySize(ctx, probe)
 		switch {
@@ -199,9 +199,9 @@ func (sel *Selection) Moves(
 	cheapest, err := sel.tryOtherShapes(fleet, sameShape, limit, func(
 		c space.Candidate, limit Limit,
 	) (*Outcome, error) {
-		return s.newTenthSizer(limit).sizeFrom(ctx, c.Shape, c)
+		return caseSearch.newSensitivitySizer(limit).sizeFrom(ctx, c.Shape, c)
 	})
-	dependence.Trials = s.numTrials()
+	dependence.Trials = caseSearch.numTrials()
 
 	switch {
 	case cheapest == nil:
@@ -230,7 +230,7 @@ func isRounding(gpus, otherGPUs int) bool {
 	return max(gpus, otherGPUs)-min(gpus, otherGPUs) == 1 && min(gpus, otherGPUs) > smallFleetGPUs
 }
 
-func (s *Search) newTenthSizer(limit Limit) *shapeSizer {
+func (s *Search) newSensitivitySizer(limit Limit) *shapeSizer {
 	sizer := s.newSizer(limit)
 	sizer.roughAboveCost = 0
 	sizer.roughDivisor = 10
@@ -255,7 +255,7 @@ func sizeAtTolerance(c space.Candidate, above bool) space.Candidate {
 func (sel *Selection) LoadUnder(
 	ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, axis string, fleetLoad, maxLoad float64,
 ) (*study.Dependence, error) {
-	s := sel.Under(sensitivity, fleet)
+	caseSearch := sel.Under(sensitivity, fleet)
 	limit := UpTo(sel.scope.MaxGPUs)
 	candidates := []space.Candidate{fleet.Candidate}
 	isNoLarger := func(c space.Candidate) bool { return c.Cost() <= fleet.Cost() }
@@ -273,7 +273,7 @@ func (sel *Selection) LoadUnder(
 				if err != nil {
 					continue
 				}
-				t, err := s.runScaled(ctx, axis, b, load/fleetLoad)
+				t, err := caseSearch.runScaled(ctx, axis, b, load/fleetLoad)
 				numTrials++
 				if err != nil || t.Meets(&sel.scope.Lab.Target) {
 					candidates = candidates[i:] // those that have failed here take no higher load

@@ -29,13 +29,13 @@ func (s *shapeSizer) isRough(c space.Candidate) bool { return c.Cost() > s.rough
 
 // Resize finds the cheapest size of a shape, starting from that of another candidate. It returns nil if
 // none meets the target.
-func (s *Search) Resize(ctx context.Context, shape *space.Shape, like space.Candidate, limit Limit) (*Outcome, error) {
-	return s.newSizer(limit).sizeFrom(ctx, shape, like)
+func (s *Search) Resize(ctx context.Context, shape *space.Shape, guess space.Candidate, limit Limit) (*Outcome, error) {
+	return s.newSizer(limit).sizeFrom(ctx, shape, guess)
 }
 
 // sizeFrom grows a shape from the size of another candidate until it passes, and then descends. It returns nil if no
 // size within the limit passes.
-func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, like space.Candidate) (*Outcome, error) {
+func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, guess space.Candidate) (*Outcome, error) {
 	c := space.Smallest(shape)
 	if !s.limit.allows(c) {
 		return nil, nil
@@ -43,9 +43,9 @@ func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, like spac
 
 	// Each pool starts with the GPUs that it has in like, or with an equal part of them if like has other pools.
 	for pool, p := range shape.Pools() {
-		gpus := like.NumGPUs() / len(shape.Pools())
-		if len(like.Pools()) == len(shape.Pools()) {
-			gpus = like.PoolGPUs(pool)
+		gpus := guess.NumGPUs() / len(shape.Pools())
+		if len(guess.Pools()) == len(shape.Pools()) {
+			gpus = guess.PoolGPUs(pool)
 		}
 		c = c.With(pool, max(1,
 			min(s.limit.maxInstances(c, pool), gpus/int(p.GPUs()))))

@@ -24,27 +24,27 @@ type TrafficSources struct {
 
 // Uses returns the traffic for each metric, as far as the fleets have been confirmed.
 func (sel *Selection) Uses() TrafficSources {
-	u := TrafficSources{
+	sources := TrafficSources{
 		Decisive: sel.stageSearch(sel.lastFailedStage),
 		Checks:   sel.baseSearch,
 		isRough:  sel.isBrief && !sel.isTrafficTooShort,
 	}
 	if sel.excerptSearch != nil && sel.lastFailedStage == 0 {
-		u.Checks = sel.excerptSearch
+		sources.Checks = sel.excerptSearch
 	}
 
-	u.Hints = u.Checks
-	if u.isRough {
-		u.Hints = cmp.Or(u.Checks.screeningSearch, u.Checks)
+	sources.Hints = sources.Checks
+	if sources.isRough {
+		sources.Hints = cmp.Or(sources.Checks.screeningSearch, sources.Checks)
 	}
 
 	if n := sel.numRivalStages(); n > 0 {
-		u.Headroom = sel.stageSearch(max(1, sel.lastFailedStage))
-		u.Rivals = sel.sideRowSearch(sel.stageSearch(n).traffic)
-	} else if sel.winnerRanLonger && u.Checks != sel.excerptSearch {
-		u.Headroom = sel.stageSearch(1)
+		sources.Headroom = sel.stageSearch(max(1, sel.lastFailedStage))
+		sources.Rivals = sel.sideRowSearch(sel.stageSearch(n).traffic)
+	} else if sel.winnerRanLonger && sources.Checks != sel.excerptSearch {
+		sources.Headroom = sel.stageSearch(1)
 	}
-	return u
+	return sources
 }
 
 // mayHideOverload reports whether a rate could exceed the capacity and still pass on traffic that is as long as a

@@ -145,24 +145,24 @@ func HasOwnPools(b *config.Base) bool {
 // fleetGrids returns the default axes for a configuration that already has values on the user's axes. If the fleet
 // may be split into prefill and decode pools, a second grid holds the splits. They keep the engine's defaults and
 // get a least_loaded decode router, since each further axis multiplies the many pairs of layouts.
-func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
+func (s *Scope) fleetGrids(base *config.Base) []fleetGrid {
 	var grid fleetGrid
 	switch {
 	case s.Axes != nil:
-		grid = s.unsearchedGrid(b)
+		grid = s.unsearchedGrid(base)
 	case s.Base.Deployment() != nil:
-		grid = s.editableGrid(b)
-	case isPair(b):
-		grid = s.pairGrid(b)
-		grid.commonAxes = engineGrid(b)
+		grid = s.editableGrid(base)
+	case isPair(base):
+		grid = s.pairGrid(base)
+		grid.commonAxes = engineGrid(base)
 	default:
 		grid = fleetGrid{
-			routerAxes: s.routerGrid(b),
-			commonAxes: slices.Concat(s.layoutGrid(b, metrics.Aggregated), engineGrid(b)),
+			routerAxes: s.routerGrid(base),
+			commonAxes: slices.Concat(s.layoutGrid(base, metrics.Aggregated), engineGrid(base)),
 		}
 	}
 
-	triesSplits := s.SearchesDefaults() && maySplit(b) && !s.HasOneClient()
+	triesSplits := s.SearchesDefaults() && maySplit(base) && !s.HasOneClient()
 	if triesSplits || s.bucketAxisValues != nil {
 		grid.commonAxes = append(grid.commonAxes, keys.Axis{
 			Name:   PoolsAxis,
@@ -173,7 +173,7 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 		return []fleetGrid{grid}
 	}
 
-	split := s.pairGrid(b)
+	split := s.pairGrid(base)
 	split.commonAxes = sweep.Grid{{
 		Name: PoolsAxis,
 		Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
@@ -182,7 +182,7 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 			Assign(tunable.PoolKey(DecodeSection, tunable.Router), "least_loaded"),
 		}}},
 	}}
-	for _, key := range engineGrid(b).Names() {
+	for _, key := range engineGrid(base).Names() {
 		split.commonAxes = append(split.commonAxes, keys.Axis{
 			Name:   key,
 			Values: []keys.Value{{Label: DefaultValue}},

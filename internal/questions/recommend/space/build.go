@@ -33,7 +33,7 @@ type spaceBuilder struct {
 
 // newSpace lists the shapes with each of some sets of levers. heldValues is as for [Scope.List].
 func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValues Labels) (*Space, error) {
-	b := &spaceBuilder{
+	builder := &spaceBuilder{
 		scope:          s,
 		space:          &Space{scope: s},
 		ctx:            ctx,
@@ -42,36 +42,36 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValu
 	}
 	var userGrid fleetGrid
 	userGrid.addAxes(s.Fixed, s.UserAxes()...)
-	for _, outer := range b.expandGrid(userGrid.commonAxes) {
+	for _, outer := range builder.expandGrid(userGrid.commonAxes) {
 		base, err := s.Fixed.With(outer.assignments...)
 		if err != nil {
 			return nil, err
 		}
 		for _, levers := range leverSets {
-			if err := b.addLevers(base, outer, levers, &userGrid); err != nil {
+			if err := builder.addLevers(base, outer, levers, &userGrid); err != nil {
 				return nil, err
 			}
 		}
 	}
 
 	// An axis without a name only sets keys, and is not shown.
-	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool {
+	builder.space.axes = slices.DeleteFunc(builder.space.axes, func(a keys.Axis) bool {
 		return a.Name == ""
 	})
-	b.space.todaysLabels = s.todaysLabels()
-	b.space.trimForOneClient()
-	b.fillGaps()
+	builder.space.todaysLabels = s.todaysLabels()
+	builder.space.trimForOneClient()
+	builder.fillGaps()
 
 	// Count how far each shape is from today's servers and from the engine's defaults, which breaks ties.
-	for _, shape := range slices.Concat(b.space.shapes, b.space.advisoryShapes, b.space.gapShapes()) {
+	for _, shape := range slices.Concat(builder.space.shapes, builder.space.advisoryShapes, builder.space.gapShapes()) {
 		for axis := range shape.labels {
-			shape.numChangedAxes += OneIf(b.space.differsFromToday(shape, axis))
+			shape.numChangedAxes += OneIf(builder.space.differsFromToday(shape, axis))
 		}
 		for _, key := range engineKeys(s.Fixed) {
 			shape.numTunedAxes += OneIf(shape.labels[key] != "" && !shape.Has(key, DefaultValue))
 		}
 	}
-	return b.space, nil
+	return builder.space, nil
 }
 
 // addLevers adds the shapes that have one point of the user's axes and one set of levers. It adds nothing if one

@@ -19,7 +19,7 @@ type Candidate struct {
 }
 
 // WithCounts returns the candidate of a shape with so many instances in each pool.
-func (h *Shape) WithCounts(counts ...int) Candidate { return Candidate{h, counts} }
+func (s *Shape) WithCounts(counts ...int) Candidate { return Candidate{s, counts} }
 
 // Smallest returns the candidate of a shape with one instance in each pool.
 func Smallest(shape *Shape) Candidate {

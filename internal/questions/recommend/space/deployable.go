@@ -38,12 +38,12 @@ func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool
 	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user has it
 		return false
 	}
-	return !fleetcmd.HasPolicy(mode) || (labels[PoolsAxis] != splitPools && lacksThreshold(b, mode))
+	return !fleetcmd.HasPolicy(mode) || (labels[PoolsAxis] != splitPools && conflictsWithOtherPool(b, mode))
 }
 
-// lacksThreshold reports whether a router would give one of the user's two pools a policy that no router can
+// conflictsWithOtherPool reports whether a router would give one of the user's two pools a policy that no router can
 // combine with that of the other.
-func lacksThreshold(b *config.Base, mode string) bool {
+func conflictsWithOtherPool(b *config.Base, mode string) bool {
 	cluster := &b.Written().Cluster
 	hasPrefillRouter, hasDecodeRouter :=
 		b.Mentions(tunable.PoolKey(PrefillSection, tunable.Router)),
@@ -59,18 +59,18 @@ func lacksThreshold(b *config.Base, mode string) bool {
 
 // launchAssignments returns assignments for what the user has left open and launch.sh must decide, so that the
 // simulated fleet is the one that the script starts.
-func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []keys.Assignment) {
-	pools := p.Plan.Pools
+func (s *Scope) launchAssignments(shape *Shape, point *sweep.Point) (assignments []keys.Assignment) {
+	pools := point.Plan.Pools
 	if s.Axes == nil &&
 		shape.labels[PoolsAxis] == splitPools &&
 		fleetcmd.ThresholdsConflict(pools[0].Router.Mode, pools[1].Router.Mode) {
 		assignments = append(assignments, Assign(tunable.PoolKey(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
 	}
 
-	for i, section := range p.Sections {
+	for i, section := range point.Sections {
 		pool := &pools[i]
 		gateway := fleetcmd.Gateway(pool.Engine.Backend)
-		_, hasGateway := PoolSettings(p.Base, section)["cluster.router.gateway"]
+		_, hasGateway := PoolSettings(point.Base, section)["cluster.router.gateway"]
 		if pool.Router.Mode == "cache_aware" && !hasGateway && gateway != routing.VLLMRouter {
 			assignments = append(assignments, Assign(section+".router.gateway", gateway))
 		}
@@ -78,7 +78,7 @@ func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []k
 		// SGLang's max_prefill_tokens is raised to a rank's chunk.
 		chunk := pool.TokenBudget() / pool.Engine.DPSize
 		raisesLimit := pool.Engine.Backend == "sglang" && chunk > pool.Engine.SGLang.MaxPrefillTokens
-		if raisesLimit && !p.Base.Fixes(prefillTokensKey) {
+		if raisesLimit && !point.Base.Fixes(prefillTokensKey) {
 			assignments = append(assignments, Assign(tunable.PoolKey(section, prefillTokensKey), chunk))
 		}
 
@@ -98,10 +98,10 @@ func (s *Scope) launchAssignments(shape *Shape, p *sweep.Point) (assignments []k
 
 // withDeepEP returns a point with the kernels and the limits under which launch.sh starts DeepEP. They change
 // the engine's defaults. A user's server that has DeepEP keeps its limits.
-func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
+func (s *Scope) withDeepEP(point *sweep.Point) (*sweep.Point, error) {
 	var assignments []keys.Assignment
-	for i, section := range p.Sections {
-		pool := &p.Plan.Pools[i]
+	for i, section := range point.Sections {
+		pool := &point.Plan.Pools[i]
 		assumesDeepEP := pool.Sharded != nil &&
 			pool.Sharded.Exchange == work.DeepEP &&
 			pool.Latency.AllToAll == "" &&
@@ -119,9 +119,9 @@ func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 	}
 
 	if assignments == nil {
-		return p, nil
+		return point, nil
 	}
-	return s.Vary(p.Base, assignments...)
+	return s.Vary(point.Base, assignments...)
 }
 
 // checkHandOff returns why no KV would move between the pools of a shape.

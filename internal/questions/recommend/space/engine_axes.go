@@ -128,21 +128,21 @@ func (s *Scope) defaultsInUse(labels Labels, b *config.Base, pools []*run.Pool) 
 }
 
 // Tuned counts the engine axes on which a shape leaves the engine's default.
-func (h *Shape) Tuned() int { return h.numTunedAxes }
+func (s *Shape) Tuned() int { return s.numTunedAxes }
 
 // NearerToDefaults returns the shapes that are simpler than one by keeping more of the engine's defaults, the most
 // similar first. They have its GPU and its router. Only a single pool may have another layout, since pairs are many.
-func (sp *Space) NearerToDefaults(other *Shape) []*Shape {
+func (sp *Space) NearerToDefaults(best *Shape) []*Shape {
 	list := lists.Filter(sp.shapes, func(shape *Shape) bool {
-		isNear := (shape.Kind == OnePool && shape.Has(tunable.Router, other.labels[tunable.Router])) ||
-			shape.Differences(other) == 1
-		return shape.Cell == other.Cell &&
+		isNear := (shape.Kind == OnePool && shape.Has(tunable.Router, best.labels[tunable.Router])) ||
+			shape.Differences(best) == 1
+		return shape.Cell == best.Cell &&
 			isNear &&
-			shape.numTunedAxes < other.numTunedAxes &&
-			BySimplicity(shape, other) < 0
+			shape.numTunedAxes < best.numTunedAxes &&
+			BySimplicity(shape, best) < 0
 	})
 	slices.SortStableFunc(list, func(a, b *Shape) int {
-		return a.Differences(other) - b.Differences(other)
+		return a.Differences(best) - b.Differences(best)
 	})
 	return list
 }

@@ -46,16 +46,16 @@ func (s *Scope) HeldValues(best, single *Shape) Labels {
 }
 
 // HasHeldValues reports whether a shape has the held router and settings of the engine, except on one axis.
-func (s *Scope) HasHeldValues(shape *Shape, heldValues Labels, except string) bool {
-	hasRouter := except == tunable.Router || shape.labels[tunable.Router] == heldValues[tunable.Router]
-	return hasRouter && s.hasHeldEngine(shape, heldValues, except)
+func (s *Scope) HasHeldValues(shape *Shape, heldValues Labels, exceptAxis string) bool {
+	hasRouter := exceptAxis == tunable.Router || shape.labels[tunable.Router] == heldValues[tunable.Router]
+	return hasRouter && s.hasHeldEngine(shape, heldValues, exceptAxis)
 }
 
 // hasHeldEngine reports whether a shape has the held value on every engine axis except one. That always holds for
 // a pair, whose engine axes are not varied.
-func (s *Scope) hasHeldEngine(shape *Shape, heldValues Labels, except string) bool {
+func (s *Scope) hasHeldEngine(shape *Shape, heldValues Labels, exceptAxis string) bool {
 	return shape.Kind == PairedPools || !slices.ContainsFunc(engineKeys(s.Fixed), func(key string) bool {
-		return key != except && !shape.Has(key, heldValues[key]) && shape.perRankValues[key] != heldValues[key]
+		return key != exceptAxis && !shape.Has(key, heldValues[key]) && shape.perRankValues[key] != heldValues[key]
 	})
 }
 
@@ -64,16 +64,16 @@ func (s *Scope) hasHeldEngine(shape *Shape, heldValues Labels, except string) bo
 func (sp *Space) WithLevers(
 	ctx context.Context, current, added []string, heldValues Labels, mayLead func(Cell) bool,
 ) (*Space, error) {
-	s, addedLevers := sp.scope, leversNamed(added)
+	scope, addedLevers := sp.scope, leversNamed(added)
 	isReplaced := func(l *leverRule) bool {
 		return slices.ContainsFunc(addedLevers, func(addedLever *leverRule) bool { return addedLever.Key == l.Key })
 	}
 
 	heldExceptEngine := maps.Clone(heldValues)
 	maps.DeleteFunc(heldExceptEngine, func(axis, _ string) bool {
-		return slices.Contains(engineKeys(s.Fixed), axis)
+		return slices.Contains(engineKeys(scope.Fixed), axis)
 	})
-	leverSpace, err := s.newSpace(
+	leverSpace, err := scope.newSpace(
 		ctx,
 		[][]*leverRule{append(slices.DeleteFunc(leversNamed(current), isReplaced), addedLevers...)},
 		heldExceptEngine,
@@ -82,11 +82,11 @@ func (sp *Space) WithLevers(
 		return nil, err
 	}
 	leverSpace.shapes = lists.Filter(leverSpace.shapes, func(shape *Shape) bool {
-		return s.hasHeldEngine(shape, heldValues, "") || mayLead(shape.Cell)
+		return scope.hasHeldEngine(shape, heldValues, "") || mayLead(shape.Cell)
 	})
 
 	// A lever may let the model start on a GPU type without a price. Only the original GPU types are kept then.
-	if checkPrices(slices.Concat(sp.shapes, leverSpace.shapes), len(s.Lab.Prices) > 0) != nil {
+	if checkPrices(slices.Concat(sp.shapes, leverSpace.shapes), len(scope.Lab.Prices) > 0) != nil {
 		leverSpace.shapes = lists.Filter(leverSpace.shapes, func(shape *Shape) bool {
 			return slices.ContainsFunc(sp.shapes, func(original *Shape) bool { return original.GPU == shape.GPU })
 		})

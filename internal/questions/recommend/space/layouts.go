@@ -141,26 +141,26 @@ func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 	return sweep.Grid{axis}
 }
 
-func (y *layoutSearch) startUpOf(l parallelLayout) *startUpResult {
-	b, _ := y.poolConfig.With(l.assignments(allPools)...) // valid assignments
-	return y.scope.cachedStartUp(b, y.role)
+func (s *layoutSearch) startUpOf(l parallelLayout) *startUpResult {
+	b, _ := s.poolConfig.With(l.assignments(allPools)...) // valid assignments
+	return s.scope.cachedStartUp(b, s.role)
 }
 
 // withinNode returns the layouts of 1, 2, 4 and 8 GPUs with tensor parallelism. A model with experts also gets
 // each with expert parallelism, and with data-parallel attention beside that.
-func (y *layoutSearch) withinNode() (layouts []parallelLayout) {
-	e := &y.poolConfig.Written().Engine
+func (s *layoutSearch) withinNode() (layouts []parallelLayout) {
+	e := &s.poolConfig.Written().Engine
 	sizes, dp := []int{1, 2, 4, 8}, 1
-	if y.isFixed(tunable.TensorParallel) {
+	if s.isFixed(tunable.TensorParallel) {
 		sizes = []int{e.TensorParallelSize}
 	}
-	hasFixedSize := y.isFixed(tunable.TensorParallel) || y.isFixed(tunable.DataParallel)
+	hasFixedSize := s.isFixed(tunable.TensorParallel) || s.isFixed(tunable.DataParallel)
 	if hasFixedSize {
 		dp = e.DPSize
 	}
 
 	for _, tp := range sizes {
-		if !y.variesExperts {
+		if !s.variesExperts {
 			layouts = append(layouts, parallelLayout{tp: tp})
 			continue
 		}
@@ -178,8 +178,8 @@ func (y *layoutSearch) withinNode() (layouts []parallelLayout) {
 // acrossNodes returns the layouts that span several nodes. If fewer than two sizes within a node can start, they are
 // TP16, TP8 in 2 or 4 pipeline stages, and for a model with experts DP16 and DP32. Such a model also gets DP16,
 // DP32 and DP64 wherever the GPU's NVLink domain holds them.
-func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelLayout) {
-	if y.isFixed(tunable.TensorParallel) || y.isFixed(tunable.DataParallel) {
+func (s *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelLayout) {
+	if s.isFixed(tunable.TensorParallel) || s.isFixed(tunable.DataParallel) {
 		return nil
 	}
 
@@ -189,7 +189,7 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 		if len(startingSizes) == 2 {
 			break
 		}
-		if result := y.startUpOf(l); result.err == nil && !slices.Contains(startingSizes, result.plan.Pools[0].GPUs()) {
+		if result := s.startUpOf(l); result.err == nil && !slices.Contains(startingSizes, result.plan.Pools[0].GPUs()) {
 			startingSizes = append(startingSizes, result.plan.Pools[0].GPUs())
 		}
 	}
@@ -197,12 +197,12 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 	needsSeveralNodes := len(startingSizes) < 2
 	if needsSeveralNodes {
 		layouts = []parallelLayout{{tp: 16}}
-		if !y.poolConfig.Mentions(tunable.PipelineParallel) {
+		if !s.poolConfig.Mentions(tunable.PipelineParallel) {
 			layouts = append(layouts, parallelLayout{tp: 8, pp: 2}, parallelLayout{tp: 8, pp: 4})
 		}
 	}
 
-	if !y.variesExperts {
+	if !s.variesExperts {
 		return layouts
 	}
 	for i := range layouts {
@@ -210,7 +210,7 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 		layouts[i].ep = 1
 	}
 
-	gpu, _ := y.poolConfig.Loader().GPU(y.poolConfig.Written().Latency.GPU) // an unknown one has no domain
+	gpu, _ := s.poolConfig.Loader().GPU(s.poolConfig.Written().Latency.GPU) // an unknown one has no domain
 	for _, n := range []int{16, 32, 64} {
 		if (needsSeveralNodes && n <= 32) || n <= gpu.Domain {
 			layouts = append(layouts, parallelLayout{tp: 1, dp: n, ep: n})
@@ -222,14 +222,14 @@ func (y *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 // withContextParallelism adds layouts with decode context parallelism (DCP). If the GPUs of a layout would hold
 // copies of the KV cache, it is followed by the same layout with the largest DCP size. In a prefill pool
 // that enlarges the prefix cache.
-func (y *layoutSearch) withContextParallelism(plain []parallelLayout) (list []parallelLayout) {
-	if y.isFixed(deploy.DCPKey) {
+func (s *layoutSearch) withContextParallelism(plain []parallelLayout) (list []parallelLayout) {
+	if s.isFixed(deploy.DCPKey) {
 		return plain
 	}
 
 	for _, l := range plain {
 		// The DCP size in a server's command suits only that server's layout, so it is reset.
-		if y.poolConfig.Mentions(deploy.DCPKey) {
+		if s.poolConfig.Mentions(deploy.DCPKey) {
 			l.dcp = 1
 		}
 		list = append(list, l)
@@ -237,8 +237,8 @@ func (y *layoutSearch) withContextParallelism(plain []parallelLayout) (list []pa
 		if l.tp == 1 {
 			continue
 		}
-		if plan := y.startUpOf(l).plan; plan != nil {
-			l.dcp = plan.Pools[0].LargestDCP(run.Use(y.role, &plan.Cache))
+		if plan := s.startUpOf(l).plan; plan != nil {
+			l.dcp = plan.Pools[0].LargestDCP(run.Use(s.role, &plan.Cache))
 		}
 		if l.dcp > 1 {
 			list = append(list, l)

@@ -47,12 +47,12 @@ const (
 )
 
 var levers = []*leverRule{
-	{tunable.FP8, func(s *leverInput) ([]keys.Assignment, string) { return s.quantizeWeights("fp8", 2, s.gpu.FP8) }},
-	{tunable.FP4, func(s *leverInput) ([]keys.Assignment, string) {
-		if strings.HasPrefix(s.gpu.Generation, "cdna") {
-			return s.quantizeWeights("mxfp4", 1, s.gpu.FP4)
+	{tunable.FP8, func(in *leverInput) ([]keys.Assignment, string) { return in.quantizeWeights("fp8", 2, in.gpu.FP8) }},
+	{tunable.FP4, func(in *leverInput) ([]keys.Assignment, string) {
+		if strings.HasPrefix(in.gpu.Generation, "cdna") {
+			return in.quantizeWeights("mxfp4", 1, in.gpu.FP4)
 		}
-		return s.quantizeWeights("nvfp4", 1, s.gpu.FP4)
+		return in.quantizeWeights("nvfp4", 1, in.gpu.FP4)
 	}},
 	{tunable.FP8Cache, (*leverInput).quantizeKVCache},
 	{tunable.MTP, (*leverInput).enableMTP},
@@ -69,44 +69,44 @@ func leversNamed(names []string) []*leverRule {
 // quantizeWeights returns the assignment of a smaller format for the weights. It applies if most weights now have at
 // least so many bytes, and if the GPU's peak rate in that format is not 0. If the user asks for it, it also applies
 // where the engine only stores the weights in that format.
-func (s *leverInput) quantizeWeights(format string, minCurrentBytes, peakRate float64) ([]keys.Assignment, string) {
-	mainFormat := s.model.Weights[arch.MLP]
-	if s.model.Model.MoE() {
-		mainFormat = s.model.Weights[arch.Experts]
+func (in *leverInput) quantizeWeights(format string, minCurrentBytes, peakRate float64) ([]keys.Assignment, string) {
+	mainFormat := in.model.Weights[arch.MLP]
+	if in.model.Model.MoE() {
+		mainFormat = in.model.Weights[arch.Experts]
 	}
 
-	triesWeightOnly := s.isAdmitted && s.convertsWeights()
+	triesWeightOnly := in.isAdmitted && in.convertsWeights()
 	switch {
 	case mainFormat.Bytes < minCurrentBytes:
 		return nil, "the weights are in " + mainFormat.Name + " already"
 	case peakRate == 0 && !triesWeightOnly:
-		return nil, s.gpu.Name + " does not compute in " + format
+		return nil, in.gpu.Name + " does not compute in " + format
 	}
 	return []keys.Assignment{Assign(tunable.Weights, format)}, ""
 }
 
 // convertsWeights reports whether the engine runs FP8 and NVFP4 weights without their matrix units. vLLM does
 // so from Turing on (0.35, get_min_capability of Fp8Config and ModelOptNvFp4Config).
-func (s *leverInput) convertsWeights() bool {
-	return s.config.Engine.Backend == "vllm" &&
-		slices.Contains([]string{"turing", "ampere", "ada", "hopper"}, s.gpu.Generation)
+func (in *leverInput) convertsWeights() bool {
+	return in.config.Engine.Backend == "vllm" &&
+		slices.Contains([]string{"turing", "ampere", "ada", "hopper"}, in.gpu.Generation)
 }
 
-func (s *leverInput) quantizeKVCache() ([]keys.Assignment, string) {
+func (in *leverInput) quantizeKVCache() ([]keys.Assignment, string) {
 	switch {
-	case s.model.Cache.Bytes < 2:
-		return nil, "the KV cache is in " + s.model.Cache.Name + " already"
-	case s.gpu.FP8 == 0:
-		return nil, s.gpu.Name + " does not compute in FP8"
+	case in.model.Cache.Bytes < 2:
+		return nil, "the KV cache is in " + in.model.Cache.Name + " already"
+	case in.gpu.FP8 == 0:
+		return nil, in.gpu.Name + " does not compute in FP8"
 	}
 	return []keys.Assignment{Assign(tunable.KVCache, "fp8")}, ""
 }
 
 // enableMTP turns on multi-token prediction with two drafts, for a model that brings those layers.
-func (s *leverInput) enableMTP() ([]keys.Assignment, string) {
-	m := s.model.Model
+func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
+	m := in.model.Model
 	switch {
-	case s.config.Engine.Speculative != nil:
+	case in.config.Engine.Speculative != nil:
 		return nil, "the engine already uses speculative decoding"
 	case !checkpoint.HasMTPLayers(m):
 		return nil, m.Name + " is not known to have MTP layers"
@@ -117,41 +117,41 @@ func (s *leverInput) enableMTP() ([]keys.Assignment, string) {
 		Assign(tunable.Drafts+".num_speculative_tokens", 2),
 	}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
-	if s.config.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
+	if in.config.Engine.Backend == "sglang" && !in.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
 		assignments = append(assignments, Assign(tunable.MaxNumSeqs, draftingSequences))
 	}
 	return assignments, ""
 }
 
 // whyNoOffload returns why no tier below the GPUs would be used, or "".
-func (s *leverInput) whyNoOffload() (whyNot string) {
+func (in *leverInput) whyNoOffload() (whyNot string) {
 	switch {
-	case !s.traffic.sharesPrefixes:
+	case !in.traffic.sharesPrefixes:
 		return "the traffic shows no shared prefixes"
-	case !s.config.Engine.EnablePrefixCaching:
+	case !in.config.Engine.EnablePrefixCaching:
 		return "prefix caching is off"
-	case s.config.Engine.Backend == "trtllm":
+	case in.config.Engine.Backend == "trtllm":
 		return "it is searched only for vLLM and SGLang"
 	}
 	return ""
 }
 
-func (s *leverInput) enableHostCache() ([]keys.Assignment, string) {
-	if s.config.Cluster.Cache.Host() {
+func (in *leverInput) enableHostCache() ([]keys.Assignment, string) {
+	if in.config.Cluster.Cache.Host() {
 		return nil, "CPU offload is already on"
 	}
-	return []keys.Assignment{Assign(tunable.HostRatio, hostRatio)}, s.whyNoOffload()
+	return []keys.Assignment{Assign(tunable.HostRatio, hostRatio)}, in.whyNoOffload()
 }
 
-func (s *leverInput) enableStore() ([]keys.Assignment, string) {
+func (in *leverInput) enableStore() ([]keys.Assignment, string) {
 	assignments := []keys.Assignment{Assign(tunable.Store+".gib_per_gpu", storeGiB)}
-	switch cache := &s.config.Cluster.Cache; {
+	switch cache := &in.config.Cluster.Cache; {
 	case cache.Store != nil:
 		return nil, "there is a store already"
-	case s.config.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
+	case in.config.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
 		assignments = append(assignments, Assign(tunable.HostRatio, hostRatio))
 	}
-	return assignments, s.whyNoOffload()
+	return assignments, in.whyNoOffload()
 }
 
 // applyLever returns the assignments of a lever for a configuration, or else why it does not apply. A lever whose

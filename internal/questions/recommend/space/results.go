@@ -21,9 +21,9 @@ type Row struct {
 }
 
 // RowOf returns the row of a candidate's trial. more holds its values in further columns, and may be nil.
-func (c Candidate) RowOf(trial study.Row, more Labels) Row {
+func (c Candidate) RowOf(trial study.Row, extraLabels Labels) Row {
 	r := Row{Row: trial, shapeIndex: c.gridIndex, labels: maps.Clone(c.labels)}
-	maps.Copy(r.labels, more)
+	maps.Copy(r.labels, extraLabels)
 	if cfg, err := c.resolveConfig(); err == nil {
 		for pool, section := range cfg.sections {
 			column := tunable.PoolKey(section, tunable.Instances)
@@ -52,13 +52,13 @@ func SortRows(rows []Row) {
 }
 
 // Results returns the table of some rows. Its columns are the axes, the instances of each pool, and then more.
-func (sp *Space) Results(rows []Row, more ...string) study.Results {
+func (sp *Space) Results(rows []Row, extraColumns ...string) study.Results {
 	columns := sp.axes.Names()
 	for _, r := range rows {
 		columns = lists.AppendMissing(columns, r.countColumns...)
 	}
 
-	table := study.Results{Axes: append(columns, more...)}
+	table := study.Results{Axes: append(columns, extraColumns...)}
 	for _, r := range rows {
 		for _, column := range table.Axes {
 			r.Labels = append(r.Labels, r.labels[column])

@@ -70,37 +70,37 @@ func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *star
 
 // withOverrides adds to the layouts of SGLang a copy with DeepEP where that brings faster kernels, a copy without
 // CUDA graphs for prompts where those pad the ranks, and a copy without prefix caching where recurrent states cap the batch.
-func (y *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout {
-	if y.poolConfig.Written().Engine.Backend != "sglang" {
+func (s *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout {
+	if s.poolConfig.Written().Engine.Backend != "sglang" {
 		return layouts
 	}
 
 	// Each loop also visits the copies that the loops before it have added, so the overrides combine.
 	for _, l := range layouts {
 		if l.dp > 1 &&
-			!y.poolConfig.Mentions(launch.ExchangeKey) &&
-			y.startsWith(l, (*run.Pool).GainsByDeepEP) {
+			!s.poolConfig.Mentions(launch.ExchangeKey) &&
+			s.startsAndSatisfies(l, (*run.Pool).GainsByDeepEP) {
 			l.deepEP = true
 			layouts = append(layouts, l)
 		}
 	}
 
-	mayDropGraphs := y.role != metrics.DecodePool && !setsAnywhere(y.poolConfig, prefillGraphKey)
+	mayDropGraphs := s.role != metrics.DecodePool && !setsAnywhere(s.poolConfig, prefillGraphKey)
 	for _, l := range layouts {
-		if l.dp > 1 && mayDropGraphs && y.startsWith(l, y.padsPrefills) {
+		if l.dp > 1 && mayDropGraphs && s.startsAndSatisfies(l, s.padsPrefills) {
 			l.eagerPrefill = true
 			layouts = append(layouts, l)
 		}
 	}
 
 	// A prefill pool runs few requests at once, and a decode pool has no prefix cache anyway.
-	if y.role != metrics.Aggregated ||
-		setsAnywhere(y.poolConfig, cachingKey) ||
-		y.poolConfig.Written().Cluster.Cache.Host() {
+	if s.role != metrics.Aggregated ||
+		setsAnywhere(s.poolConfig, cachingKey) ||
+		s.poolConfig.Written().Cluster.Cache.Host() {
 		return layouts
 	}
 	for _, l := range layouts {
-		if y.startsWith(l, y.scope.statesCapBatch) {
+		if s.startsAndSatisfies(l, s.scope.statesCapBatch) {
 			l.noPrefixCache = true
 			layouts = append(layouts, l)
 		}
@@ -108,16 +108,16 @@ func (y *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 	return layouts
 }
 
-// startsWith reports whether the servers of a layout start, and have a property.
-func (y *layoutSearch) startsWith(l parallelLayout, has func(*run.Pool) bool) bool {
-	result := y.startUpOf(l)
-	return result.err == nil && has(result.poolWithRole(y.role))
+// startsAndSatisfies reports whether the servers of a layout start, and have a property.
+func (s *layoutSearch) startsAndSatisfies(l parallelLayout, has func(*run.Pool) bool) bool {
+	result := s.startUpOf(l)
+	return result.err == nil && has(result.poolWithRole(s.role))
 }
 
 // padsPrefills reports whether DP ranks compute prompts in CUDA graphs. A graph has one size on all ranks, so each
 // then computes as many tokens as the rank with the longest prompt.
-func (y *layoutSearch) padsPrefills(p *run.Pool) bool {
-	setup, err := y.poolConfig.Loader().Setup(p.Latency, p.Server())
+func (s *layoutSearch) padsPrefills(p *run.Pool) bool {
+	setup, err := s.poolConfig.Loader().Setup(p.Latency, p.Server())
 	return err == nil && setup.PromptGraphTokens != nil && *setup.PromptGraphTokens > 0
 }
 
@@ -137,28 +137,28 @@ func (s *Scope) dropsPrefixCaching(shape *Shape) bool {
 }
 
 // DropsPrefixCaching reports whether the search has turned off the shape's prefix caching.
-func (h *Shape) DropsPrefixCaching() bool { return h.noPrefixCache }
+func (s *Shape) DropsPrefixCaching() bool { return s.noPrefixCache }
 
 // withPrefixCaching returns the shapes that must fail at the cost of one that drops prefix caching, before that
 // may win. They have its GPU and its router, and the most similar come first.
-func (sp *Space) withPrefixCaching(other *Shape) []*Shape {
-	if !other.DropsPrefixCaching() {
+func (sp *Space) withPrefixCaching(best *Shape) []*Shape {
+	if !best.DropsPrefixCaching() {
 		return nil
 	}
 	list := lists.Filter(sp.shapes, func(shape *Shape) bool {
-		return shape.Cell == other.Cell &&
+		return shape.Cell == best.Cell &&
 			!shape.DropsPrefixCaching() &&
-			shape.Has(tunable.Router, other.labels[tunable.Router])
+			shape.Has(tunable.Router, best.labels[tunable.Router])
 	})
 	slices.SortStableFunc(list, func(a, b *Shape) int {
-		return a.Differences(other) - b.Differences(other)
+		return a.Differences(best) - b.Differences(best)
 	})
 	return list
 }
 
 // CachingFindings says if the shape drops prefix caching.
-func (h *Shape) CachingFindings() (findings metrics.Findings) {
-	if h.DropsPrefixCaching() {
+func (s *Shape) CachingFindings() (findings metrics.Findings) {
+	if s.DropsPrefixCaching() {
 		findings.Add("state_cap",
 			"This fleet runs without prefix caching, which saves GPUs because SGLang then holds one Mamba state for a request instead of up to five. "+
 				"A log with only token counts does not show shared prefixes: %s.",

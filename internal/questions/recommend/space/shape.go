@@ -87,43 +87,43 @@ type commonPoint struct {
 }
 
 // Labels returns the shape's value on each axis that applies to it.
-func (h *Shape) Labels() Labels { return h.labels }
+func (s *Shape) Labels() Labels { return s.labels }
 
 // Pools returns the resolved pools, which say what an instance runs and costs. Their sizes mean nothing.
-func (h *Shape) Pools() []*run.Pool { return h.pools }
+func (s *Shape) Pools() []*run.Pool { return s.pools }
 
 // Levers returns the names of the shape's levers.
-func (h *Shape) Levers() []string { return h.levers }
+func (s *Shape) Levers() []string { return s.levers }
 
 // Repairs returns the defaults that were lowered so that the shape's servers start.
-func (h *Shape) Repairs() []study.Repair { return h.repairs }
+func (s *Shape) Repairs() []study.Repair { return s.repairs }
 
 // Part returns the [Prefill] or the [Decode] part of a pair. A pool beside a stand-in has only its own.
-func (h *Shape) Part(pool int) *Part { return h.parts[pool] }
+func (s *Shape) Part(pool int) *Part { return s.parts[pool] }
 
 // IsInitial reports whether the shape is among the few that are tried while no fleet is known to pass.
-func (h *Shape) IsInitial() bool { return h.isInitial }
+func (s *Shape) IsInitial() bool { return s.isInitial }
 
 // IsMeasured reports whether the latency model has been compared with real servers like the shape's.
-func (h *Shape) IsMeasured() bool { return h.isMeasured }
+func (s *Shape) IsMeasured() bool { return s.isMeasured }
 
 // IsAdvisory reports whether the shape is only shown among the alternatives, and cannot win.
-func (h *Shape) IsAdvisory() bool { return h.isAdvisory }
+func (s *Shape) IsAdvisory() bool { return s.isAdvisory }
 
 // IsAuxiliary reports whether the shape only serves a step of the search: it is one pool of a pair alone, or
 // it was changed to check the winner. Its trials are not listed among the results.
-func (h *Shape) IsAuxiliary() bool { return h.isAuxiliary }
+func (s *Shape) IsAuxiliary() bool { return s.isAuxiliary }
 
 // Has reports whether a shape has a value of an axis.
-func (h *Shape) Has(axis, label string) bool {
-	return h.labels[axis] == label ||
-		slices.ContainsFunc(h.aliases, func(l Labels) bool { return l[axis] == label })
+func (s *Shape) Has(axis, label string) bool {
+	return s.labels[axis] == label ||
+		slices.ContainsFunc(s.aliases, func(l Labels) bool { return l[axis] == label })
 }
 
 // Differences counts the axes of another shape on which this one has a different value.
-func (h *Shape) Differences(other *Shape) (n int) {
+func (s *Shape) Differences(other *Shape) (n int) {
 	for axis, label := range other.labels {
-		n += OneIf(!h.Has(axis, label))
+		n += OneIf(!s.Has(axis, label))
 	}
 	return n
 }
@@ -148,11 +148,11 @@ func BySimplicity(a, b *Shape) int {
 }
 
 // AuxiliaryWith returns an auxiliary copy of a shape with further assignments, such as slower passes.
-func (h *Shape) AuxiliaryWith(assignments ...keys.Assignment) *Shape {
-	other := *h
+func (s *Shape) AuxiliaryWith(assignments ...keys.Assignment) *Shape {
+	other := *s
 	other.isAuxiliary = true
 	other.resolveConfig = sync.OnceValues(func() (*shapeConfig, error) {
-		original, err := h.resolveConfig()
+		original, err := s.resolveConfig()
 		if err != nil {
 			return nil, err
 		}
@@ -207,7 +207,7 @@ func gpuOf(pools []*run.Pool) string {
 }
 
 // CanRun reports whether the shape's configuration resolves. That of a pair is not checked before.
-func (h *Shape) CanRun() bool {
-	_, err := h.resolveConfig()
+func (s *Shape) CanRun() bool {
+	_, err := s.resolveConfig()
 	return err == nil
 }

@@ -44,7 +44,7 @@ func (sp *Space) differsFromToday(shape *Shape, axis string) bool {
 }
 
 // Changes counts the axes on which a shape differs from today's servers.
-func (h *Shape) Changes() int { return h.numChangedAxes }
+func (s *Shape) Changes() int { return s.numChangedAxes }
 
 // NearerToToday returns the shapes that differ from one only by having more of today's values, those with the
 // fewest changes first. Before them come those of [Space.withPrefixCaching], which need no servers to be given.

@@ -30,9 +30,9 @@ type benchmarkRow struct {
 
 // benchmarkTables lists the benchmark tables in dependency order: some laws start from earlier ones.
 var benchmarkTables = func() (list []benchmarkTable) {
-	add := func(name string, row func(r *table.Row) (benchmarkRow, bool), stems ...string) {
+	add := func(name string, parseRow func(r *table.Row) (benchmarkRow, bool), stems ...string) {
 		for _, stem := range stems {
-			t := benchmarkTable{file: "aiconfigurator/" + stem + "_" + name + ".csv.gz", parseRow: row}
+			t := benchmarkTable{file: "aiconfigurator/" + stem + "_" + name + ".csv.gz", parseRow: parseRow}
 			fields := strings.Split(stem, "_") // GPU, engine, version
 			t.gpu = strings.Join(fields[:len(fields)-2], "-")
 			if engine := fields[len(fields)-2]; engine != "vllm" {

@@ -62,9 +62,9 @@ func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
 		// The step is shortened so that no constant moves by more than 0.5 on its scale.
 		steps := linear.Factor(normal).Solve(gradient)
 		maxStep := max(slices.Max(steps), -slices.Min(steps))
-		for j, c := range free {
+		for j, param := range free {
 			step := -steps[j] * min(1, 0.5/maxStep)
-			c.applyStep(&l, step)
+			param.applyStep(&l, step)
 			totalSteps[j] += step
 		}
 		if maxStep < 1e-3 {
@@ -79,8 +79,8 @@ func (k *kernelSamples) linearise(l *kernel.Law, free []lawParam) (normal [][]fl
 	// Slopes are finite differences, from one copy of the law for each free constant.
 	const h = 1e-5
 	perturbed := slices.Repeat([]kernel.Law{*l}, len(free))
-	for j, c := range free {
-		c.applyStep(&perturbed[j], h)
+	for j, param := range free {
+		param.applyStep(&perturbed[j], h)
 	}
 
 	normal, gradient = linear.Square(len(free)), make([]float64, len(free))

@@ -30,9 +30,9 @@ type fittedLaw struct {
 // lawList holds the laws fitted so far.
 type lawList []*fittedLaw
 
-func (f lawList) find(k lawKey) *fittedLaw {
-	if i := slices.IndexFunc(f, func(l *fittedLaw) bool { return l.lawKey == k }); i >= 0 {
-		return f[i]
+func (laws lawList) find(k lawKey) *fittedLaw {
+	if i := slices.IndexFunc(laws, func(l *fittedLaw) bool { return l.lawKey == k }); i >= 0 {
+		return laws[i]
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func (f lawList) find(k lawKey) *fittedLaw {
 const minRows = 60
 
 // addTable fits a law for each kind of kernel in a table.
-func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, error) {
+func (laws lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, error) {
 	gpu, err := hardware.Find(t.gpu)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, erro
 		// A module benchmark also times the projections. Subtract what their laws predict.
 		row.totalMs = row.ms
 		for _, o := range row.otherOps {
-			row.ms -= f.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).
+			row.ms -= laws.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).
 				Terms(&o, &gpu).Ms()
 		}
 
@@ -78,13 +78,13 @@ func (f lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, erro
 	for _, l := range newLaws {
 		l.keepMainBackend()
 		if len(l.rows) >= minRows ||
-			(len(l.rows) >= minRows/4 && f.find(l.general()) != nil) {
-			l.Law = f.fitLaw(l)
+			(len(l.rows) >= minRows/4 && laws.find(l.general()) != nil) {
+			l.Law = laws.fitLaw(l)
 			l.Source = strings.TrimSuffix(path.Base(t.file), ".csv.gz")
-			f = append(f, l)
+			laws = append(laws, l)
 		}
 	}
-	return f, nil
+	return laws, nil
 }
 
 // general returns the key of the law that k is a variant of, or k itself.
@@ -115,7 +115,7 @@ var promptFill = map[string]float64{
 }
 
 // fitLaw fits one law. Constants that its table cannot determine come from a related law.
-func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
+func (laws lawList) fitLaw(l *fittedLaw) kernel.Law {
 	h100Key := l.lawKey
 	vllmKey := l.lawKey
 	fp8Key := l.lawKey
@@ -124,21 +124,21 @@ func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
 	fp8Key.format = precision.FP8.Name
 	isBlockGEMM := l.class == work.GEMM && l.format == precision.FP8Block.Name
 
-	if twin := f.find(h100Key); twin != nil && l.lawKey.gpu == "h200-sxm" {
+	if twin := laws.find(h100Key); twin != nil && l.lawKey.gpu == "h200-sxm" {
 		constants := l.fitFromTwin(twin)
 		if isBlockGEMM {
-			constants.Memory = f.find(fp8Key).Memory
+			constants.Memory = laws.find(fp8Key).Memory
 		}
 		return constants
 	}
 
 	// A variant starts from its general law, and another engine's law from vLLM's.
 	constants := kernel.Law{LaunchMs: 0.01, Compute: 0.5, Memory: 0.8}
-	switch vllmLaw := f.find(vllmKey); {
-	case f.find(l.general()) != nil && strings.HasSuffix(l.family, "-wide"): // may be compute-bound
-		return l.fitParams(f.find(l.general()).Law, launchParam, computeParam)
-	case f.find(l.general()) != nil:
-		constants = f.find(l.general()).Law
+	switch vllmLaw := laws.find(vllmKey); {
+	case laws.find(l.general()) != nil && strings.HasSuffix(l.family, "-wide"): // may be compute-bound
+		return l.fitParams(laws.find(l.general()).Law, launchParam, computeParam)
+	case laws.find(l.general()) != nil:
+		constants = laws.find(l.general()).Law
 		constants.Fill = max(constants.Fill, 8) // start within the measured batch sizes, where there is a gradient
 		return l.fitParams(constants, launchParam, memoryParam, fillParam)
 	case vllmLaw != nil && l.class == work.ContextAttention: // these tables have long sequences only
@@ -159,8 +159,8 @@ func (f lawList) fitLaw(l *fittedLaw) kernel.Law {
 		constants.Ramp, constants.Fill = 20, 3
 		return l.fitParams(constants, launchParam, computeParam, memoryParam, rampParam, fillParam)
 	case isBlockGEMM: // these rows include eager launch overhead, which masks small GEMMs
-		constants = l.fitParams(f.find(fp8Key).Law, launchParam, computeParam, sideParam)
-		constants.LaunchMs = f.find(fp8Key).LaunchMs
+		constants = l.fitParams(laws.find(fp8Key).Law, launchParam, computeParam, sideParam)
+		constants.LaunchMs = laws.find(fp8Key).LaunchMs
 	case l.rows[0].op.Side > 0:
 		constants.Side = 0.5
 		constants = l.fitParams(constants, launchParam, computeParam, memoryParam, sideParam)
@@ -191,9 +191,9 @@ func (l *fittedLaw) fitFromTwin(twin *fittedLaw) kernel.Law {
 
 // String returns the rows of efficiency.csv. The first match wins, so an engine's own rows come
 // before common ones, and variants before general laws.
-func (f lawList) String() string {
+func (laws lawList) String() string {
 	var sections [4]string
-	for _, l := range f {
+	for _, l := range laws {
 		section, fitErrors := 0, l.errors(&l.Law)
 		if l.engine == "" {
 			section += 2

@@ -30,8 +30,8 @@ var uncappedLaunches = map[lawKey]string{
 
 // capLaunchTimes lowers each fixed cost to the shortest time of its table, which a fit to many long times can
 // exceed. The H200 keeps no higher cost than the H100, whose kernels it runs.
-func (f lawList) capLaunchTimes() {
-	for _, l := range f {
+func (laws lawList) capLaunchTimes() {
+	for _, l := range laws {
 		if uncappedLaunches[l.lawKey] != "" {
 			continue
 		}
@@ -39,7 +39,7 @@ func (f lawList) capLaunchTimes() {
 
 		h100 := l.lawKey
 		h100.gpu = "h100-sxm"
-		twin := f.find(h100)
+		twin := laws.find(h100)
 		if twin != nil && l.lawKey.gpu == "h200-sxm" {
 			l.LaunchMs = min(l.LaunchMs, twin.LaunchMs)
 		}

@@ -48,7 +48,7 @@ func run(profiles, out string) error {
 	fittedLaws.capLaunchTimes()
 	laws.WriteString(fittedLaws.String() + manualLaws)
 
-	for _, t := range messageTables {
+	for _, t := range collectiveTables {
 		fits, err := t.fit(filepath.Join(profiles, "aiconfigurator"))
 		if err != nil {
 			return err

@@ -20,8 +20,8 @@ type collectiveTable struct {
 	classifyRow       func(r *table.Row) (work.Class, bool)
 }
 
-// messageTables lists the benchmark tables of collectives.
-var messageTables = func() (list []collectiveTable) {
+// collectiveTables lists the benchmark tables of collectives.
+var collectiveTables = func() (list []collectiveTable) {
 	for _, g := range []struct{ gpu, nccl, custom string }{
 		{"a100-sxm-80", "a100_sxm_nccl_2.27.3", "a100_sxm_vllm_0.14.0"},
 		{"h100-sxm", "h100_sxm_nccl_2.29.2", "h100_sxm_vllm_0.24.0"},
@@ -102,13 +102,13 @@ func (t *collectiveTable) fit(folder string) ([]string, error) {
 func fitMessage(gpu hardware.GPU, k collectiveKey, name, file string, samples []benchmarkRow) (line string, ok bool) {
 	wire := kernelSamples{gpu, samples}
 	wire.gpu.Bandwidth = gpu.Between(k.ranks)
-	c := wire.fitParams(kernel.Law{LaunchMs: 0.01, Memory: 0.5}, launchParam, memoryParam)
+	law := wire.fitParams(kernel.Law{LaunchMs: 0.01, Memory: 0.5}, launchParam, memoryParam)
 	return fmt.Sprintf("%s,%s,%s,%d,%.3g,%.3f,%d,%.1f,%s", k.class, gpu.Name, name, k.ranks,
-		c.LaunchMs*1e3,
-		c.Memory,
+		law.LaunchMs*1e3,
+		law.Memory,
 		len(samples),
-		wire.errors(&c).MAPE,
-		strings.TrimSuffix(file, ".csv.gz")), c.Memory >= 1e-3
+		wire.errors(&law).MAPE,
+		strings.TrimSuffix(file, ".csv.gz")), law.Memory >= 1e-3
 }
 
 // fitDeepEP returns the lines of messages.csv for DeepEP's kernels on one node of a GPU.

@@ -12,7 +12,7 @@ import (
 
 // parseAttentionRow parses a row of grouped-query attention. Zero KV heads means one per query head.
 func parseAttentionRow(r *table.Row, class work.Class) benchmarkRow {
-	s := work.Shape{
+	shape := work.Shape{
 		Heads:   r.Int("num_heads"),
 		KVHeads: cmp.Or(r.Int("num_key_value_heads"), r.Int("num_heads")),
 		HeadDim: r.Int("head_dim"),
@@ -24,14 +24,14 @@ func parseAttentionRow(r *table.Row, class work.Class) benchmarkRow {
 
 	// A decode has one new token, and the rest of isl + step is its context.
 	if class == work.DecodeAttention {
-		s.New, s.Before = 1, s.New+s.Before-1
+		shape.New, shape.Before = 1, shape.New+shape.Before-1
 	}
 
 	cache := precision.BF16
 	if r.Text("kv_cache_dtype") == "fp8" {
 		cache = precision.FP8
 	}
-	o := work.AttentionOp(class, cache, s)
+	o := work.AttentionOp(class, cache, shape)
 	return benchmarkRow{
 		op:      o,
 		family:  o.Family(),

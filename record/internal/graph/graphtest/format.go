@@ -11,72 +11,72 @@ import (
 
 // Format formats the tasks with each node's dependencies, then the calls left out and the notes. If
 // withMessages is set, it includes the text of calls.
-func Format(r *graph.Recording, withMessages bool) string {
-	var b strings.Builder
-	for task := range r.Tasks {
-		fmt.Fprintf(&b, "task %s\n", task.ID)
+func Format(recording *graph.Recording, withMessages bool) string {
+	var out strings.Builder
+	for task := range recording.Tasks {
+		fmt.Fprintf(&out, "task %s\n", task.ID)
 		for i, n := range task.Nodes {
 			if err := task.Fill(i, &n); err != nil {
-				fmt.Fprintln(&b, err)
+				fmt.Fprintln(&out, err)
 			}
-			writeNode(&b, &task.Task, &n, withMessages)
+			writeNode(&out, &task.Task, &n, withMessages)
 		}
 	}
 
-	for _, c := range r.Calls {
+	for _, c := range recording.Calls {
 		if c.LeftOut != "" {
-			fmt.Fprintf(&b, "left out: call %d, %s %s\n", c.Seq, c.LeftOut, c.Reason)
+			fmt.Fprintf(&out, "left out: call %d, %s %s\n", c.Seq, c.LeftOut, c.Reason)
 		}
 	}
-	if r.TasksLeftOut > 0 {
-		fmt.Fprintf(&b, "tasks left out: %d\n", r.TasksLeftOut)
+	if recording.TasksLeftOut > 0 {
+		fmt.Fprintf(&out, "tasks left out: %d\n", recording.TasksLeftOut)
 	}
 
-	for _, note := range append(r.Notes, r.Incomplete()...) {
-		fmt.Fprintf(&b, "note: %s\n", note)
+	for _, note := range append(recording.Notes, recording.Incomplete()...) {
+		fmt.Fprintf(&out, "note: %s\n", note)
 	}
-	if r.Doubt != "" {
-		fmt.Fprintf(&b, "doubt: %s\n", r.Doubt)
+	if recording.Doubt != "" {
+		fmt.Fprintf(&out, "doubt: %s\n", recording.Doubt)
 	}
-	if r.Unrecorded > 0 {
-		fmt.Fprintf(&b, "others: %d\n", r.Unrecorded)
+	if recording.Unrecorded > 0 {
+		fmt.Fprintf(&out, "others: %d\n", recording.Unrecorded)
 	}
-	return b.String()
+	return out.String()
 }
 
-func writeNode(b *strings.Builder, task *trace.Task, n *trace.Node, withMessages bool) {
-	details := n.Details
-	fmt.Fprintf(b, "  %s %s session=%s %v-%v",
-		n.Kind, n.ID, n.Session, details.Recorded.StartMs, details.Recorded.EndMs)
-	if n.Name != "" {
-		fmt.Fprintf(b, " name=%s args=%s result=%s", n.Name, string(details.Args), string(details.Result))
+func writeNode(out *strings.Builder, task *trace.Task, node *trace.Node, withMessages bool) {
+	details := node.Details
+	fmt.Fprintf(out, "  %s %s session=%s %v-%v",
+		node.Kind, node.ID, node.Session, details.Recorded.StartMs, details.Recorded.EndMs)
+	if node.Name != "" {
+		fmt.Fprintf(out, " name=%s args=%s result=%s", node.Name, string(details.Args), string(details.Result))
 	}
-	if n.Kind == trace.LLM {
-		fmt.Fprintf(b, " tokens=%d+%d keep=%d", n.InputTokens, n.OutputTokens, n.Keep)
+	if node.Kind == trace.LLM {
+		fmt.Fprintf(out, " tokens=%d+%d keep=%d", node.InputTokens, node.OutputTokens, node.Keep)
 	}
 	if details.Attempt > 0 {
-		fmt.Fprintf(b, " attempt=%d", details.Attempt)
+		fmt.Fprintf(out, " attempt=%d", details.Attempt)
 	}
-	b.WriteString("\n")
+	out.WriteString("\n")
 
-	for _, e := range n.After {
-		fmt.Fprintf(b, "    after %s", task.Nodes[e.From].ID)
+	for _, e := range node.After {
+		fmt.Fprintf(out, "    after %s", task.Nodes[e.From].ID)
 		switch e.Trigger {
 		case trace.Dispatch:
-			b.WriteString(" has started")
+			out.WriteString(" has started")
 		case trace.Output:
-			fmt.Fprintf(b, " has said %d", e.AtOutput)
+			fmt.Fprintf(out, " has said %d", e.AtOutput)
 		}
 		if e.DelayMs != 0 {
-			fmt.Fprintf(b, " +%v", e.DelayMs)
+			fmt.Fprintf(out, " +%v", e.DelayMs)
 		}
 		if e.Inferred {
-			b.WriteString(" (inferred)")
+			out.WriteString(" (inferred)")
 		}
-		b.WriteString("\n")
+		out.WriteString("\n")
 	}
 
 	if details.Messages != nil && withMessages {
-		fmt.Fprintf(b, "    %s\n", details.Messages)
+		fmt.Fprintf(out, "    %s\n", details.Messages)
 	}
 }

@@ -58,8 +58,8 @@ func (b *taskBuilder) stateFor(c *modelCall) *agentState {
 }
 
 // spawningCall returns the call whose tool started the sub-agent with this first call, or nil.
-func (s *agentState) spawningCall(first *modelCall) *modelCall {
-	a := first.agent
+func (s *agentState) spawningCall(firstCall *modelCall) *modelCall {
+	a := firstCall.agent
 	if a.spawnedBy != nil {
 		return a.spawnedBy.call
 	}
@@ -67,10 +67,10 @@ func (s *agentState) spawningCall(first *modelCall) *modelCall {
 	// The log does not link the sub-agent to a tool, so take the latest recent spawn tool whose result names no
 	// sub-agent.
 	for _, t := range slices.Backward(s.agentTools) {
-		if a.isFork || first.startMs > t.endMs+maxSpawnDelayMs {
+		if a.isFork || firstCall.startMs > t.endMs+maxSpawnDelayMs {
 			break
 		}
-		if slices.Contains(spawnTools, t.name) && t.startMs <= first.startMs && !t.spawnedAgent {
+		if slices.Contains(spawnTools, t.name) && t.startMs <= firstCall.startMs && !t.spawnedAgent {
 			return t.call
 		}
 	}

@@ -73,76 +73,76 @@ type rowHistory struct {
 	afterPerson, historyRewritten bool
 }
 
-func (c *claudeParser) beginFile() {
-	c.historyByRow = map[uint64]rowHistory{}
-	c.historyByAgent = map[*agent]rowHistory{}
-	c.requestTimesMs = map[uint64]float64{}
+func (p *claudeParser) beginFile() {
+	p.historyByRow = map[uint64]rowHistory{}
+	p.historyByAgent = map[*agent]rowHistory{}
+	p.requestTimesMs = map[uint64]float64{}
 }
 
-func (c *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
+func (p *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
 	isConversation := slices.Contains([]string{"user", "assistant", "system", "attachment", "progress"}, kind)
 
 	// A row that is no part of the conversation may still be another row's parent, so it passes its parent's history
 	// on.
 	if !isConversation {
 		if id, parent := v.Opt("uuid"), v.Opt("parentUuid"); id.IsText() && parent.IsText() {
-			c.historyByRow[token.Identity(id.Text())] = c.historyByRow[token.Identity(parent.Text())]
+			p.historyByRow[token.Identity(id.Text())] = p.historyByRow[token.Identity(parent.Text())]
 		}
 		if kind == "api-request" && v.Opt("id").IsText() && v.Opt("timestamp").IsText() {
-			c.requestTimesMs[token.Identity(v.Opt("id").Text())] = v.Opt("timestamp").Date()
+			p.requestTimesMs[token.Identity(v.Opt("id").Text())] = v.Opt("timestamp").Date()
 		}
 		return slices.Contains(ClaudeBookkeeping, kind)
 	}
 
-	h, id := c.historyBefore(v), token.Identity(v.Opt("uuid").Text())
+	history, id := p.historyBefore(v), token.Identity(v.Opt("uuid").Text())
 	switch kind {
 	case "assistant":
-		c.parseResponse(v, &h, id)
+		p.parseResponse(v, &history, id)
 	case "user":
-		c.parseUserRow(v, &h)
+		p.parseUserRow(v, &history)
 	case "attachment": // how a notification reaches an agent in the middle of its turn
-		if a := v.Opt("attachment"); a.IsObject() && h.parseNotification(a.Opt("prompt")) {
-			h.lastRowMs = max(h.lastRowMs, readerkit.FirstKnown(v.Opt("timestamp").Date(), 0))
+		if a := v.Opt("attachment"); a.IsObject() && history.parseNotification(a.Opt("prompt")) {
+			history.lastRowMs = max(history.lastRowMs, readerkit.FirstKnown(v.Opt("timestamp").Date(), 0))
 		}
 	case "system":
-		h.lastRowMs = max(h.lastRowMs, readerkit.FirstKnown(v.Opt("timestamp").Date(), 0))
+		history.lastRowMs = max(history.lastRowMs, readerkit.FirstKnown(v.Opt("timestamp").Date(), 0))
 		if v.Opt("subtype").Text() == "compact_boundary" {
-			h.historyRewritten = true
+			history.historyRewritten = true
 		}
 	}
 
-	c.historyByRow[id], c.historyByAgent[h.agent] = h, h
+	p.historyByRow[id], p.historyByAgent[history.agent] = history, history
 	return true
 }
 
 // historyBefore returns the conversation that a row continues. A sub-agent's rows carry the id of
 // its session; early versions give it no id of its own, so its first row names it.
-func (c *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
+func (p *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
 	parent := cmp.Or(v.Opt("parentUuid").Text(), v.Opt("logicalParentUuid").Text())
-	h := c.historyByRow[token.Identity(parent)]
-	linked := parent != "" && h.agent != nil
+	history := p.historyByRow[token.Identity(parent)]
+	linked := parent != "" && history.agent != nil
 
 	// A row without a session id belongs to a session that is named after the file's position.
-	a := c.agentNamed(cmp.Or(
+	rowAgent := p.agentNamed(cmp.Or(
 		v.Opt("sessionId").Text(),
-		string(trace.Place{File: c.place.File}.AppendTaskID(nil)),
+		string(trace.Place{File: p.place.File}.AppendTaskID(nil)),
 	))
 	if v.Opt("isSidechain").Bool() {
 		switch id := v.Opt("agentId").Text(); {
-		case id == "" && linked && h.agent != a:
-			a = h.agent
+		case id == "" && linked && history.agent != rowAgent:
+			rowAgent = history.agent
 		default:
-			session := a
-			a = c.agentNamed(session.name + "/" + cmp.Or(id, v.Opt("uuid").Text()))
-			a.parent = cmp.Or(a.parent, session)
+			session := rowAgent
+			rowAgent = p.agentNamed(session.name + "/" + cmp.Or(id, v.Opt("uuid").Text()))
+			rowAgent.parent = cmp.Or(rowAgent.parent, session)
 		}
 	}
 
 	if !linked {
-		h = c.historyByAgent[a]
+		history = p.historyByAgent[rowAgent]
 	}
-	h.agent = a
-	return h
+	history.agent = rowAgent
+	return history
 }
 
 // contentBlocks returns the content blocks of a message.
@@ -177,15 +177,15 @@ func (h *rowHistory) noteEndedTasks(text jsonrow.Value) {
 }
 
 // parseUserRow reads a person's message, a notification or tool results.
-func (c *claudeParser) parseUserRow(v jsonrow.Value, h *rowHistory) {
+func (p *claudeParser) parseUserRow(v jsonrow.Value, history *rowHistory) {
 	ms, message := v.Get("timestamp").Date(), expectObject(v.Opt("message"))
 	fromPerson := !v.Opt("isMeta").Bool() &&
 		!v.Opt("isCompactSummary").Bool() &&
 		!v.Opt("isSidechain").Bool()
 	if origin := v.Opt("origin"); origin.IsObject() && origin.Opt("kind").Text() == "task-notification" {
-		h.noteEndedTasks(message.Opt("content"))
+		history.noteEndedTasks(message.Opt("content"))
 		fromPerson = false
-	} else if h.parseNotification(message.Opt("content")) {
+	} else if history.parseNotification(message.Opt("content")) {
 		fromPerson = false
 	}
 
@@ -193,55 +193,55 @@ func (c *claudeParser) parseUserRow(v jsonrow.Value, h *rowHistory) {
 	for _, b := range contentBlocks(message) {
 		if b.Opt("type").Text() == "tool_result" {
 			fromPerson = false
-			endedTool = c.endTool(token.Identity(b.Opt("tool_use_id").Text()), ms)
-		} else if h.parseNotification(b.Opt("text")) {
+			endedTool = p.endTool(token.Identity(b.Opt("tool_use_id").Text()), ms)
+		} else if history.parseNotification(b.Opt("text")) {
 			fromPerson = false
 		}
 	}
 
 	// A tool result with an agentId links that sub-agent to the agent and the tool that started it.
-	if result := v.Opt("toolUseResult"); result.IsObject() && result.Opt("agentId").IsText() && h.lastCall != nil {
-		child := c.agentNamed(v.Opt("sessionId").Text() + "/" + result.Opt("agentId").Text())
-		child.parent, c.launchedAgents[child] = h.lastCall.agent, true
+	if result := v.Opt("toolUseResult"); result.IsObject() && result.Opt("agentId").IsText() && history.lastCall != nil {
+		child := p.agentNamed(v.Opt("sessionId").Text() + "/" + result.Opt("agentId").Text())
+		child.parent, p.launchedAgents[child] = history.lastCall.agent, true
 		endedTool.recordSpawn(child)
 	}
 
-	h.lastRowMs, h.afterPerson = max(h.lastRowMs, ms), h.afterPerson || fromPerson
+	history.lastRowMs, history.afterPerson = max(history.lastRowMs, ms), history.afterPerson || fromPerson
 }
 
 // parseResponse reads one row of a model's response.
-func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint64) {
+func (p *claudeParser) parseResponse(v jsonrow.Value, history *rowHistory, rowID uint64) {
 	ms, message := v.Get("timestamp").Date(), expectObject(v.Get("message"))
-	model := c.internName(message.Opt("model"))
+	model := p.internName(message.Opt("model"))
 
 	// Claude Code writes these messages itself, so they are no calls of a model.
 	if failed := v.Opt("isApiErrorMessage").Bool(); failed || model == "<synthetic>" {
-		if failed && !c.failedRows[rowID] {
-			c.failedRows[rowID] = true
-			c.leaveOut("failed request")
+		if failed && !p.failedRows[rowID] {
+			p.failedRows[rowID] = true
+			p.leaveOut("failed request")
 		}
 		return
 	}
 
 	id := token.Identity(message.Get("id").Name())
-	response := c.responses[id]
+	response := p.responses[id]
 	if response == nil {
-		response = &claudeResponse{modelCall: c.newCall(h, ms), file: c.place.File}
-		response.model, c.responses[id] = model, response
+		response = &claudeResponse{modelCall: p.newCall(history, ms), file: p.place.File}
+		response.model, p.responses[id] = model, response
 
 		// The api-request row, if there is one, tells when the call was sent.
 		if ref := v.Opt("requestRef"); ref.IsText() {
 			response.startMs = min(
-				max(response.startMs, c.requestTimesMs[token.Identity(ref.Text())]),
+				max(response.startMs, p.requestTimesMs[token.Identity(ref.Text())]),
 				ms,
 			)
 		}
-		h.agent.calls = append(h.agent.calls, &response.modelCall)
+		history.agent.calls = append(history.agent.calls, &response.modelCall)
 	}
 
 	// A fork's copy of a row adds nothing, and may have another time or no counts.
-	tokens, runs := c.parseUsage(expectObject(message.Opt("usage")))
-	isOriginal := (response.file == c.place.File && ms >= response.endMs) || tokens.Output > response.tokens.Output
+	tokens, runs := p.parseUsage(expectObject(message.Opt("usage")))
+	isOriginal := (response.file == p.place.File && ms >= response.endMs) || tokens.Output > response.tokens.Output
 	if isOriginal && tokens.Prompt > 0 {
 		response.tokens = tokens
 		response.hasStopReason = message.Opt("stop_reason").Exists()
@@ -255,21 +255,21 @@ func (c *claudeParser) parseResponse(v jsonrow.Value, h *rowHistory, rowID uint6
 				len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
 		}
 		if b.Opt("type").Text() == "tool_use" {
-			c.startTool(
+			p.startTool(
 				&response.modelCall,
 				token.Identity(b.Opt("id").Text()),
-				c.internName(b.Opt("name")),
+				p.internName(b.Opt("name")),
 				ms,
 			)
 		}
 	}
 
-	*h = rowHistory{agent: h.agent, lastCall: &response.modelCall, lastRowMs: response.endMs}
+	*history = rowHistory{agent: history.agent, lastCall: &response.modelCall, lastRowMs: response.endMs}
 }
 
 // parseUsage reads the usage of a response, and its runs if it has several.
-func (c *claudeParser) parseUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
-	t, runs := c.readTokenCounts(v, claudeUsageFields), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
+func (p *claudeParser) parseUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
+	t, runs := p.readTokenCounts(v, claudeUsageFields), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
 	if runs == nil {
 		checkLengths(v, t)
 	}
@@ -280,35 +280,35 @@ func (c *claudeParser) parseUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
 }
 
 // newCall returns a call whose first row has the time ms. It started with its latest input.
-func (c *claudeParser) newCall(h *rowHistory, ms float64) modelCall {
-	startMs := cmp.Or(h.lastRowMs, ms)
-	if h.lastCall != nil {
+func (p *claudeParser) newCall(history *rowHistory, ms float64) modelCall {
+	startMs := cmp.Or(history.lastRowMs, ms)
+	if history.lastCall != nil {
 		// The results of parallel tools are sibling rows, not ancestors, so the history may lack the latest one.
-		for _, t := range h.lastCall.tools {
+		for _, t := range history.lastCall.tools {
 			if t.endMs > startMs && t.endMs <= ms {
 				startMs = t.endMs
 			}
 		}
 
 		// An agent whose first call continues another agent's call is a fork of that agent.
-		if a := h.agent; a.parent == nil && len(a.calls) == 0 && h.lastCall.agent != a {
-			a.parent = h.lastCall.agent
+		if a := history.agent; a.parent == nil && len(a.calls) == 0 && history.lastCall.agent != a {
+			a.parent = history.lastCall.agent
 			a.isFork = true
 		}
 	}
 
-	if h.historyRewritten {
-		c.numCompactions++
+	if history.historyRewritten {
+		p.numCompactions++
 	}
 	return modelCall{
-		agent:            h.agent,
-		prevCall:         h.lastCall,
+		agent:            history.agent,
+		prevCall:         history.lastCall,
 		startMs:          min(startMs, ms),
 		endMs:            ms,
-		line:             c.place.Line,
-		endedTaskIDs:     h.endedTaskIDs,
-		afterPerson:      h.afterPerson,
-		historyRewritten: h.historyRewritten,
+		line:             p.place.Line,
+		endedTaskIDs:     history.endedTaskIDs,
+		afterPerson:      history.afterPerson,
+		historyRewritten: history.historyRewritten,
 	}
 }
 
@@ -317,9 +317,9 @@ const typicalBytesPerToken, maxBytesPerToken = 4, 12
 
 // finish reports what the logs lack. Some versions log the usage of the stream's first event, whose
 // output count is a placeholder.
-func (c *claudeParser) finish() {
+func (p *claudeParser) finish() {
 	var numUndercounted, loggedTokens, estimatedTokens, numMissing int
-	for _, response := range c.responses {
+	for _, response := range p.responses {
 		if out := int(response.tokens.Output); !response.hasStopReason &&
 			out > 0 &&
 			int(response.textBytes) > maxBytesPerToken*out {
@@ -328,37 +328,37 @@ func (c *claudeParser) finish() {
 			estimatedTokens = estimatedTokens + int(response.textBytes)/typicalBytesPerToken
 		}
 	}
-	c.warn(numUndercounted, "call",
+	p.warn(numUndercounted, "call",
 		fmt.Sprintf(" logged before the final output count: the run generates %s where the text suggests %d, so decoding is understated",
 			human.Plural(loggedTokens, "token"), estimatedTokens))
 
 	// A fork repeats the tool result under its own session, so sub-agents are matched by their own id.
 	isAccountedFor := map[string]bool{}
 	idOf := func(a *agent) string { return a.name[strings.LastIndexByte(a.name, '/')+1:] }
-	for _, a := range c.agents {
+	for _, a := range p.agents {
 		isAccountedFor[idOf(a)] = isAccountedFor[idOf(a)] || len(a.calls) > 0
 	}
-	for a := range c.launchedAgents {
+	for a := range p.launchedAgents {
 		if !isAccountedFor[idOf(a)] {
 			isAccountedFor[idOf(a)] = true
 			numMissing++
 		}
 	}
-	c.warn(numMissing, "sub-agent", missingLogNote)
+	p.warn(numMissing, "sub-agent", missingLogNote)
 
-	c.splitRuns()
+	p.splitRuns()
 }
 
 // splitRuns makes a call of each run of a model.
-func (c *claudeParser) splitRuns() {
+func (p *claudeParser) splitRuns() {
 	runsByCall := map[*modelCall][]usage.Run{}
-	for _, m := range c.responses {
-		if m.runs != nil {
-			runsByCall[&m.modelCall] = m.runs
+	for _, response := range p.responses {
+		if response.runs != nil {
+			runsByCall[&response.modelCall] = response.runs
 		}
 	}
 
-	for _, a := range c.agents {
+	for _, a := range p.agents {
 		var calls []*modelCall
 		for _, call := range a.calls {
 			if runsByCall[call] != nil {
@@ -368,5 +368,5 @@ func (c *claudeParser) splitRuns() {
 		}
 		a.calls = calls
 	}
-	c.noteMinor(len(runsByCall), "response", " with several runs of a model: each run is a call")
+	p.noteMinor(len(runsByCall), "response", " with several runs of a model: each run is a call")
 }

@@ -72,9 +72,9 @@ type codexCall struct {
 	isInherited    bool         // it is in the history that a fork starts with
 }
 
-func (c *codexParser) beginFile() { c.threadState = threadState{} }
+func (p *codexParser) beginFile() { p.threadState = threadState{} }
 
-func (c *codexParser) parseRow(kind string, v jsonrow.Value) bool {
+func (p *codexParser) parseRow(kind string, v jsonrow.Value) bool {
 	if !slices.Contains(CodexTypes, kind) {
 		return false
 	}
@@ -83,62 +83,62 @@ func (c *codexParser) parseRow(kind string, v jsonrow.Value) bool {
 
 	// Copied history is written in one burst, so the start of the rollout ends with the first gap between rows.
 	ordinal := v.Opt("ordinal")
-	mayCopy := c.copiesHistory || kind == "session_meta" || (!ordinal.Exists() && ms < c.nowMs+spawnGapMs)
-	c.atStart = c.atStart && mayCopy && ms < c.nowMs+copyGapMs
+	mayCopy := p.copiesHistory || kind == "session_meta" || (!ordinal.Exists() && ms < p.nowMs+spawnGapMs)
+	p.atStart = p.atStart && mayCopy && ms < p.nowMs+copyGapMs
 
 	if kind == "session_meta" {
-		c.parseSessionMeta(payload, ms)
-	} else if c.currentAgent == nil {
-		c.currentAgent = c.agentNamed(string(trace.Place{File: c.place.File}.AppendTaskID(nil)))
+		p.parseSessionMeta(payload, ms)
+	} else if p.currentAgent == nil {
+		p.currentAgent = p.agentNamed(string(trace.Place{File: p.place.File}.AppendTaskID(nil)))
 	}
-	c.nowMs = max(c.nowMs, ms)
+	p.nowMs = max(p.nowMs, ms)
 
 	// The rows of that burst come from the parent, unless ordinals say exactly which rows do.
-	inherited := c.atStart && c.currentAgent.parent != nil
-	if ordinal.Exists() && c.firstNewOrdinal > 0 {
-		inherited = ordinal.Count() < c.firstNewOrdinal
+	inherited := p.atStart && p.currentAgent.parent != nil
+	if ordinal.Exists() && p.firstNewOrdinal > 0 {
+		inherited = ordinal.Count() < p.firstNewOrdinal
 	}
 
 	switch kind {
 	case "turn_context":
-		c.model, c.nextCall.startMs =
-			cmp.Or(c.internName(payload.Opt("model")), c.model),
+		p.model, p.nextCall.startMs =
+			cmp.Or(p.internName(payload.Opt("model")), p.model),
 			ms
 	case "compacted":
-		c.nextCall.historyRewritten = true
-		c.nextCall.startMs = ms
-		c.openCall = nil
+		p.nextCall.historyRewritten = true
+		p.nextCall.startMs = ms
+		p.openCall = nil
 		if !inherited {
-			c.numCompactions++
+			p.numCompactions++
 		}
 	case "token_usage_record":
-		if t := c.readTokenCounts(expectObject(payload.Opt("usage")), codexUsageFields); t.Prompt > 0 {
+		if t := p.readTokenCounts(expectObject(payload.Opt("usage")), codexUsageFields); t.Prompt > 0 {
 			checkLengths(payload.Opt("usage"), t)
-			c.closeCall(t, ms, inherited, func(r *codexCall) bool { return r.hasUsageRecord }).hasUsageRecord = true
+			p.closeCall(t, ms, inherited, func(call *codexCall) bool { return call.hasUsageRecord }).hasUsageRecord = true
 		}
 	case "inter_agent_communication":
-		c.noteAgentMessage(ms)
+		p.noteAgentMessage(ms)
 	case "event_msg":
-		c.parseEvent(payload, ms, inherited)
+		p.parseEvent(payload, ms, inherited)
 	case "response_item":
-		c.parseItem(payload, ms, inherited)
+		p.parseItem(payload, ms, inherited)
 	}
 	return true
 }
 
 // parseSessionMeta starts a thread. A fork repeats its parent's metadata after its own.
-func (c *codexParser) parseSessionMeta(payload jsonrow.Value, ms float64) {
-	a := c.agentNamed(payload.Get("id").Name())
+func (p *codexParser) parseSessionMeta(payload jsonrow.Value, ms float64) {
+	thread := p.agentNamed(payload.Get("id").Name())
 	switch {
-	case a == c.currentAgent:
-	case c.atStart && (c.currentAgent.parent != nil || ms >= c.nowMs):
+	case thread == p.currentAgent:
+	case p.atStart && (p.currentAgent.parent != nil || ms >= p.nowMs):
 		// Another thread's metadata at the start of a rollout belongs to the parent whose history is copied.
-		c.currentAgent.isFork = c.currentAgent.isFork || c.currentAgent.parent == nil
-		c.currentAgent.parent = cmp.Or(c.currentAgent.parent, a)
-		c.copiesHistory = true
+		p.currentAgent.isFork = p.currentAgent.isFork || p.currentAgent.parent == nil
+		p.currentAgent.parent = cmp.Or(p.currentAgent.parent, thread)
+		p.copiesHistory = true
 	default:
-		c.threadState = threadState{
-			currentAgent:    a,
+		p.threadState = threadState{
+			currentAgent:    thread,
 			atStart:         true,
 			firstNewOrdinal: payload.Opt("subagent_history_start_ordinal").Count(),
 			nextCall:        modelCall{startMs: ms},
@@ -156,157 +156,157 @@ func (c *codexParser) parseSessionMeta(payload jsonrow.Value, ms float64) {
 			spawnerID = spawn.Opt("parent_thread_id").Text()
 		}
 
-		c.copiesHistory = forkedFromID != ""
+		p.copiesHistory = forkedFromID != ""
 		if parent := cmp.Or(spawnerID, forkedFromID); parent != "" {
-			a.isFork = spawnerID == ""
-			a.parent = c.agentNamed(parent)
+			thread.isFork = spawnerID == ""
+			thread.parent = p.agentNamed(parent)
 		}
 	}
 }
 
-func (c *codexParser) parseEvent(payload jsonrow.Value, ms float64, inherited bool) {
+func (p *codexParser) parseEvent(payload jsonrow.Value, ms float64, inherited bool) {
 	switch payload.Opt("type").Text() {
 	case "user_message":
-		c.parseInput(payload.Opt("message"), ms, true)
+		p.parseInput(payload.Opt("message"), ms, true)
 	case "task_started", "turn_started", "turn_aborted":
-		if c.openCall != nil {
-			c.leaveOut("no token counts")
+		if p.openCall != nil {
+			p.leaveOut("no token counts")
 		}
-		c.nextCall.startMs, c.openCall = ms, nil
+		p.nextCall.startMs, p.openCall = ms, nil
 	case "thread_rolled_back":
-		c.nextCall.historyRewritten = true
+		p.nextCall.historyRewritten = true
 	case "token_count":
-		c.parseTokenCount(expectObject(payload.Opt("info")), ms, inherited)
+		p.parseTokenCount(expectObject(payload.Opt("info")), ms, inherited)
 	}
 }
 
 // parseTokenCount reads the thread's running total. Codex repeats it when a response begins, and after a
 // compaction or a rollback.
-func (c *codexParser) parseTokenCount(info jsonrow.Value, ms float64, inherited bool) {
+func (p *codexParser) parseTokenCount(info jsonrow.Value, ms float64, inherited bool) {
 	totalField, lastField := expectObject(info.Opt("total_token_usage")), expectObject(info.Opt("last_token_usage"))
-	total, tokens := c.readTokenCounts(totalField, codexUsageFields), c.readTokenCounts(lastField, codexUsageFields)
+	total, tokens := p.readTokenCounts(totalField, codexUsageFields), p.readTokenCounts(lastField, codexUsageFields)
 
 	// Without the usage of the last call, take the growth of the total.
 	if !lastField.Exists() {
 		tokens = usage.Tokens{
-			Prompt: total.Prompt - c.totalUsage.Prompt,
-			Output: total.Output - c.totalUsage.Output,
-			Cached: max(0, total.Cached-c.totalUsage.Cached),
+			Prompt: total.Prompt - p.totalUsage.Prompt,
+			Output: total.Output - p.totalUsage.Output,
+			Cached: max(0, total.Cached-p.totalUsage.Cached),
 		}
 	}
 
-	if tokens.Prompt > 0 && (total != c.totalUsage || !totalField.Exists()) {
+	if tokens.Prompt > 0 && (total != p.totalUsage || !totalField.Exists()) {
 		checkLengths(info, tokens)
-		r := c.closeCall(tokens, ms, inherited, func(r *codexCall) bool { return r.hasTokenCount })
-		r.hasTokenCount, r.totalUsage = true, total
-	} else if c.openCall == nil {
-		c.nextCall.startMs = cmp.Or(c.nextCall.startMs, ms)
+		call := p.closeCall(tokens, ms, inherited, func(call *codexCall) bool { return call.hasTokenCount })
+		call.hasTokenCount, call.totalUsage = true, total
+	} else if p.openCall == nil {
+		p.nextCall.startMs = cmp.Or(p.nextCall.startMs, ms)
 	}
 
 	if totalField.Exists() {
-		c.totalUsage = total
+		p.totalUsage = total
 	}
 }
 
 // parseItem reads an input or an output of the model.
-func (c *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited bool) {
+func (p *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited bool) {
 	kind, id := payload.Opt("type").Text(),
-		token.Identity(c.currentAgent.name+" "+payload.Opt("call_id").Text())
+		token.Identity(p.currentAgent.name+" "+payload.Opt("call_id").Text())
 	switch role := payload.Opt("role").Text(); {
 	case strings.HasSuffix(kind, "_output"):
-		if t := c.endTool(id, ms); t != nil && t.name == "spawn_agent" && payload.Opt("output").IsText() {
+		if t := p.endTool(id, ms); t != nil && t.name == "spawn_agent" && payload.Opt("output").IsText() {
 			if child := gjson.Get(payload.Opt("output").Text(), "agent_id").Str; child != "" {
-				t.recordSpawn(c.agentNamed(child))
+				t.recordSpawn(p.agentNamed(child))
 			}
 		}
-		c.nextCall.startMs = ms
+		p.nextCall.startMs = ms
 	case kind == "agent_message":
-		c.noteAgentMessage(ms)
+		p.noteAgentMessage(ms)
 	case kind == "message" && role != "assistant":
-		c.parseInput(payload.Opt("content"), ms, role == "user")
+		p.parseInput(payload.Opt("content"), ms, role == "user")
 	case inherited: // the call belongs to the rollout that this one copies
 	case kind != "message" && kind != "reasoning" && !strings.HasSuffix(kind, "_call"): // no output of the model
 	default:
-		producer := c.openCall
-		if producer == nil && c.lastCall != nil && c.lastCall.usageCameFirst && c.nextCall.startMs == 0 {
-			producer = &c.lastCall.modelCall // early versions log the usage first
+		producer := p.openCall
+		if producer == nil && p.lastCall != nil && p.lastCall.usageCameFirst && p.nextCall.startMs == 0 {
+			producer = &p.lastCall.modelCall // early versions log the usage first
 		} else {
-			producer = c.ensureOpenCall(ms)
+			producer = p.ensureOpenCall(ms)
 			producer.endMs = max(producer.endMs, ms)
 		}
 
 		if payload.Opt("call_id").Exists() {
-			c.startTool(producer, id, cmp.Or(c.internName(payload.Opt("name")), kind), ms)
+			p.startTool(producer, id, cmp.Or(p.internName(payload.Opt("name")), kind), ms)
 		}
 	}
 }
 
 // parseInput reads a message to the model. Codex writes the end of a sub-agent as one of the user's.
-func (c *codexParser) parseInput(content jsonrow.Value, ms float64, fromUser bool) {
+func (p *codexParser) parseInput(content jsonrow.Value, ms float64, fromUser bool) {
 	const maxTagBytes = 100 // with the JSON around the text
 	if text := content.Raw(); bytes.Contains(text[:min(len(text), maxTagBytes)], []byte("subagent_notification")) {
-		c.noteAgentMessage(ms)
+		p.noteAgentMessage(ms)
 		return
 	}
-	c.nextCall.startMs = ms
-	c.nextCall.afterPerson = c.nextCall.afterPerson || fromUser
+	p.nextCall.startMs = ms
+	p.nextCall.afterPerson = p.nextCall.afterPerson || fromUser
 }
 
 // noteAgentMessage reads a message from another agent. The next call reads the answers of all sub-agents that have
 // answered.
-func (c *codexParser) noteAgentMessage(ms float64) {
-	c.nextCall.startMs = ms
-	c.nextCall.endedTaskIDs = []string{anyAgent}
+func (p *codexParser) noteAgentMessage(ms float64) {
+	p.nextCall.startMs = ms
+	p.nextCall.endedTaskIDs = []string{anyAgent}
 }
 
 // ensureOpenCall returns the call that is writing at ms, and starts one if there is none.
-func (c *codexParser) ensureOpenCall(ms float64) *modelCall {
-	if c.openCall == nil {
-		call := c.nextCall
-		call.agent = c.currentAgent
-		call.model = c.model
-		call.line = c.place.Line
+func (p *codexParser) ensureOpenCall(ms float64) *modelCall {
+	if p.openCall == nil {
+		call := p.nextCall
+		call.agent = p.currentAgent
+		call.model = p.model
+		call.line = p.place.Line
 		call.endMs = ms
 
-		if c.lastCall != nil {
-			call.prevCall, call.startMs = &c.lastCall.modelCall, cmp.Or(call.startMs, c.lastCall.endMs)
+		if p.lastCall != nil {
+			call.prevCall, call.startMs = &p.lastCall.modelCall, cmp.Or(call.startMs, p.lastCall.endMs)
 		}
 		call.startMs = min(cmp.Or(call.startMs, ms), ms)
-		c.openCall, c.nextCall = &call, modelCall{}
+		p.openCall, p.nextCall = &call, modelCall{}
 	}
-	return c.openCall
+	return p.openCall
 }
 
 // closeCall ends a call with its usage. Newer versions state that in two kinds of row; alreadySeen reports
 // whether the current kind has already been seen for a call.
-func (c *codexParser) closeCall(
-	t usage.Tokens, ms float64, inherited bool, alreadySeen func(*codexCall) bool,
+func (p *codexParser) closeCall(
+	tokens usage.Tokens, ms float64, inherited bool, alreadySeen func(*codexCall) bool,
 ) *codexCall {
-	if c.lastCall != nil &&
-		c.lastCall.tokens.Prompt == t.Prompt &&
-		c.lastCall.tokens.Output == t.Output &&
-		!alreadySeen(c.lastCall) {
-		return c.lastCall
+	if p.lastCall != nil &&
+		p.lastCall.tokens.Prompt == tokens.Prompt &&
+		p.lastCall.tokens.Output == tokens.Output &&
+		!alreadySeen(p.lastCall) {
+		return p.lastCall
 	}
 
-	call := &codexCall{usageCameFirst: c.openCall == nil, isInherited: inherited}
-	call.modelCall = *c.ensureOpenCall(ms)
-	for _, t := range call.tools {
-		t.call = &call.modelCall
+	call := &codexCall{usageCameFirst: p.openCall == nil, isInherited: inherited}
+	call.modelCall = *p.ensureOpenCall(ms)
+	for _, tool := range call.tools {
+		tool.call = &call.modelCall
 	}
 
-	call.tokens = t
-	c.openCall = nil
-	c.lastCall = call
-	c.currentAgent.calls, c.callsByAgent[c.currentAgent] =
-		append(c.currentAgent.calls, &call.modelCall),
-		append(c.callsByAgent[c.currentAgent], call)
+	call.tokens = tokens
+	p.openCall = nil
+	p.lastCall = call
+	p.currentAgent.calls, p.callsByAgent[p.currentAgent] =
+		append(p.currentAgent.calls, &call.modelCall),
+		append(p.callsByAgent[p.currentAgent], call)
 	return call
 }
 
 // finish drops the calls that repeat a parent's or, in a second copy of a file, their own thread's.
 // Codex gives copies new times, so their counts identify them.
-func (c *codexParser) finish() {
+func (p *codexParser) finish() {
 	type callKey struct {
 		thread      *agent
 		total, last usage.Tokens
@@ -314,8 +314,8 @@ func (c *codexParser) finish() {
 
 	// Drop the repeats within each thread. Without a running total, the end times must match too.
 	firstByKey, unmatchedSpawns := map[callKey]*codexCall{}, map[*agent]int{}
-	for _, a := range c.agents {
-		for _, call := range c.callsByAgent[a] {
+	for _, a := range p.agents {
+		for _, call := range p.callsByAgent[a] {
 			key := callKey{a, call.totalUsage, call.tokens}
 			if other := firstByKey[key]; other != nil && (call.totalUsage.Prompt > 0 || call.endMs == other.endMs) {
 				call.isDropped, call.prevCall = true, &other.modelCall
@@ -328,9 +328,9 @@ func (c *codexParser) finish() {
 	// Drop the leading calls that a thread copied from its parent. Each spawn_agent of the other calls should have a
 	// child thread.
 	var numOrphans, numMissing int
-	for _, a := range c.agents {
+	for _, a := range p.agents {
 		inCopiedPrefix := true
-		for _, call := range c.callsByAgent[a] {
+		for _, call := range p.callsByAgent[a] {
 			original := firstByKey[callKey{a.parent, call.totalUsage, call.tokens}]
 			inCopiedPrefix = inCopiedPrefix && (original != nil || call.isInherited)
 			switch {
@@ -352,6 +352,6 @@ func (c *codexParser) finish() {
 	for _, n := range unmatchedSpawns {
 		numMissing += max(0, n)
 	}
-	c.warn(numOrphans, "call", " left out that a fork copied from a session without a log: give the whole folder")
-	c.warn(numMissing, "sub-agent", missingLogNote)
+	p.warn(numOrphans, "call", " left out that a fork copied from a session without a log: give the whole folder")
+	p.warn(numMissing, "sub-agent", missingLogNote)
 }

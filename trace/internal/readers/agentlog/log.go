@@ -125,8 +125,8 @@ func newLogReader(format string) *logReader {
 }
 
 // readTrace reads all rows and returns their trace.
-func (l *logReader) readTrace(inputs []*trace.Input, d rowParser) (trace.Trace, error) {
-	l.parser = d
+func (l *logReader) readTrace(inputs []*trace.Input, parser rowParser) (trace.Trace, error) {
+	l.parser = parser
 	rowTrace, err := trace.OpenRows(inputs, l)
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func (l *logReader) readTrace(inputs []*trace.Input, d rowParser) (trace.Trace, 
 		})
 	}
 
-	d.finish()
+	parser.finish()
 	l.report.Files = rowTrace.Report().Files
 	l.report.Rows = rowTrace.Report().Rows
 
@@ -303,7 +303,7 @@ func (l *logReader) readTokenCounts(v jsonrow.Value, fields []usageField) usage.
 	if readerkit.InSample(l.numUsages) {
 		for key, value := range gjson.ParseBytes(v.Raw()).ForEach {
 			if value.Type == gjson.Number &&
-				!slices.ContainsFunc(fields, func(c usageField) bool { return c.name == key.Str }) {
+				!slices.ContainsFunc(fields, func(f usageField) bool { return f.name == key.Str }) {
 				l.unread.See(key.Str, []byte(value.Raw))
 			}
 		}
@@ -311,8 +311,8 @@ func (l *logReader) readTokenCounts(v jsonrow.Value, fields []usageField) usage.
 	l.numUsages++
 
 	var r usage.Report
-	for _, c := range fields {
-		r.Set(c.field, v.Opt(c.name).Count())
+	for _, f := range fields {
+		r.Set(f.field, v.Opt(f.name).Count())
 	}
 	return r.Tokens()
 }

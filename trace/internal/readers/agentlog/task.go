@@ -168,28 +168,28 @@ func (b *taskBuilder) relativeMs(unixMs float64) float64 {
 }
 
 // addCall adds a call, after the tools of its agent's previous call.
-func (b *taskBuilder) addCall(c *modelCall) {
-	state := b.stateFor(c)
+func (b *taskBuilder) addCall(call *modelCall) {
+	state := b.stateFor(call)
 	prevNode, joined := state.Last(), false
 	var answeredChildren []*agentState
 	if state.lastCall != nil {
 		joined = b.addTools(state, true)
-		answeredChildren = state.takeReadBy(c)
+		answeredChildren = state.takeReadBy(call)
 	}
 
 	n := trace.Node{
-		Line:         c.line,
-		InputTokens:  c.tokens.Prompt,
-		OutputTokens: c.tokens.Output,
+		Line:         call.line,
+		InputTokens:  call.tokens.Prompt,
+		OutputTokens: call.tokens.Output,
 		Extends:      -1,
 	}
-	b.setPrompt(&n, c)
-	b.pass.Details(&n).Model = c.model
-	b.pass.Record(&n, b.relativeMs(c.startMs), math.NaN(), b.relativeMs(c.endMs))
+	b.setPrompt(&n, call)
+	b.pass.Details(&n).Model = call.model
+	b.pass.Record(&n, b.relativeMs(call.startMs), math.NaN(), b.relativeMs(call.endMs))
 
-	wakingNode, wasWoken := b.nodeByCall[state.wakingCall(c)]
+	wakingNode, wasWoken := b.nodeByCall[state.wakingCall(call)]
 	pauseCause := taskgraph.Unknown
-	if c.afterPerson && !wasWoken {
+	if call.afterPerson && !wasWoken {
 		pauseCause = taskgraph.Person
 	}
 	addedNode := state.Call(n, pauseCause)
@@ -211,8 +211,8 @@ func (b *taskBuilder) addCall(c *modelCall) {
 		addWait(addedNode, n.Extends)
 	}
 
-	b.nodeByCall[c] = state.Last()
-	state.recordCall(c)
+	b.nodeByCall[call] = state.Last()
+	state.recordCall(call)
 }
 
 func addWait(n *trace.Node, node int32) {

@@ -70,9 +70,9 @@ func OpenDAG(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 		firstRows:   readerkit.UniqueNames{},
 	}
 	err := readerkit.Scan(inputs, func(v jsonrow.Value) {
-		c := readConversation(v)
-		reader.sessionByID[c.id] = &c
-		for _, child := range c.children() {
+		conv := readConversation(v)
+		reader.sessionByID[conv.id] = &conv
+		for _, child := range conv.children() {
 			reader.isChild[child] = true
 		}
 	})
@@ -97,18 +97,18 @@ type datasetReader struct {
 func (r *datasetReader) open(name string, inputs []*trace.Input) (trace.Trace, error) {
 	f := readerkit.Format[conversation]{
 		Header: chatcalls.Header(name, "ms", trace.PromptsAdded), Parse: r.parse, Build: r.build,
-		Label: func(c *conversation) trace.Label {
-			return trace.Label{Task: c.id, Named: true, TimeMs: trace.Untimed()}
+		Label: func(conv *conversation) trace.Label {
+			return trace.Label{Task: conv.id, Named: true, TimeMs: trace.Untimed()}
 		},
 	}
 	return f.Open(inputs, r.options)
 }
 
-func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, c *conversation) error {
-	*c = readConversation(v)
-	c.place, c.id = p.At, cmp.Or(c.id, p.RowName())
+func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, conv *conversation) error {
+	*conv = readConversation(v)
+	conv.place, conv.id = p.At, cmp.Or(conv.id, p.RowName())
 
-	for _, child := range c.children() {
+	for _, child := range conv.children() {
 		if r.sessionByID[child] == nil {
 			message := usererr.New("the row forks or spawns %q, but no row in the format %s has that session_id",
 				child, DAG)
@@ -116,28 +116,28 @@ func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, c *conversatio
 		}
 	}
 
-	if r.sessionByID != nil && r.firstRows.Unique(p, c.id) != c.id {
+	if r.sessionByID != nil && r.firstRows.Unique(p, conv.id) != conv.id {
 		id := v.Get("session_id")
-		id.Refuse(id.Excerpt(), "a unique id", jsonrow.RepeatedID(c.id, "an earlier row"))
+		id.Refuse(id.Excerpt(), "a unique id", jsonrow.RepeatedID(conv.id, "an earlier row"))
 	}
 	if v.Opt("think_time_sigma").Exists() {
 		p.Note("orchestrators with random think times, replayed with the median")
 	}
 
 	// A child session is no task, since it is built as part of each parent. It is only checked for a cycle.
-	if !r.isChild[c.id] {
+	if !r.isChild[conv.id] {
 		return nil
 	}
-	if path := r.spawnChain(c, c.id, map[string]bool{}); path != "" {
-		chain := strconv.Quote(c.id) + path
+	if path := r.spawnChain(conv, conv.id, map[string]bool{}); path != "" {
+		chain := strconv.Quote(conv.id) + path
 		return p.At.Fault("forks or spawns", chain, "no cycle").Worded(jsonrow.Cycle(chain))
 	}
 	return trace.LeaveOut("child")
 }
 
-// spawnChain describes the chain of sessions from c to goal, or returns "" if there is none.
-func (r *datasetReader) spawnChain(c *conversation, goal string, seen map[string]bool) string {
-	for _, child := range c.children() {
+// spawnChain describes the chain of sessions from conv to goal, or returns "" if there is none.
+func (r *datasetReader) spawnChain(conv *conversation, goal string, seen map[string]bool) string {
+	for _, child := range conv.children() {
 		if child == goal {
 			return " starts " + strconv.Quote(child)
 		}

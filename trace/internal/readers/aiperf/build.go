@@ -36,32 +36,32 @@ type turnHistory struct {
 }
 
 func (r *datasetReader) build(p *readerkit.Pass, rows []conversation, t *trace.Task) error {
-	c := rows[0]
+	conv := rows[0]
 	for _, row := range rows[1:] {
-		c.turns = append(c.turns, row.turns...)
+		conv.turns = append(conv.turns, row.turns...)
 	}
-	if c.contextMode != readerkit.WholeTurns {
-		c.turns = hoistSystem(c.turns)
+	if conv.contextMode != readerkit.WholeTurns {
+		conv.turns = hoistSystem(conv.turns)
 	}
 
-	t.ID, t.ReleaseMs = c.id, trace.Untimed()
-	if len(c.turns) > 0 {
-		t.ReleaseMs = c.turns[0].startMs
+	t.ID, t.ReleaseMs = conv.id, trace.Untimed()
+	if len(conv.turns) > 0 {
+		t.ReleaseMs = conv.turns[0].startMs
 	}
 
 	b := taskBuilder{
 		datasetReader: r,
 		pass:          p,
 		task:          t,
-		line:          c.place.Line,
+		line:          conv.place.Line,
 		runsBySession: map[string]int{},
 		isExpanding:   map[string]bool{},
 	}
-	b.addSession(&c, c.id, turnHistory{}, nil)
+	b.addSession(&conv, conv.id, turnHistory{}, nil)
 	if b.exceedsLimit() {
 		message := usererr.New("the session %q and those that it starts exceed the limit of %s calls",
-			c.id, human.Count(maxNodes))
-		return c.place.Fault("session_id", strconv.Quote(c.id), fmt.Sprintf("a task of at most %d calls", maxNodes)).
+			conv.id, human.Count(maxNodes))
+		return conv.place.Fault("session_id", strconv.Quote(conv.id), fmt.Sprintf("a task of at most %d calls", maxNodes)).
 			Worded(message)
 	}
 	return nil
@@ -100,13 +100,13 @@ func (b *taskBuilder) addChild(id string, h turnHistory, after []int32) []int32 
 	return b.addSession(b.sessionByID[id], name, h, after)
 }
 
-func (b *taskBuilder) addSession(c *conversation, name string, history turnHistory, after []int32) []int32 {
-	for _, id := range c.preSpawns {
+func (b *taskBuilder) addSession(conv *conversation, name string, history turnHistory, after []int32) []int32 {
+	for _, id := range conv.preSpawns {
 		b.addChild(id, turnHistory{}, after)
 	}
 
 	// The children of a round run in parallel, and the next round waits for all of them.
-	for i, r := range c.rounds {
+	for i, r := range conv.rounds {
 		if r.thinkMs > 0 {
 			after = b.addNode(
 				trace.Node{
@@ -128,15 +128,15 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 
 	// A turn waits for the previous turn, and for the spawned sessions that join at it.
 	joinsByTurn := map[int][]int32{}
-	for i, t := range c.turns {
-		n := b.buildCall(&t, fmt.Sprintf("%s:%d", name, i), c.contextMode, &history)
+	for i, t := range conv.turns {
+		n := b.buildCall(&t, fmt.Sprintf("%s:%d", name, i), conv.contextMode, &history)
 		n.Session, n.Turn = name, int32(i)
 		edge := trace.Edge{DelayMs: readerkit.FirstKnown(t.delayMs, 0)}
 
 		// Without a stated delay, the gap between the timestamps stands in for it.
-		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-c.turns[i-1].startMs) {
+		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-conv.turns[i-1].startMs) {
 			edge = trace.Edge{
-				DelayMs:  taskgraph.Gap(c.turns[i-1].startMs, t.startMs),
+				DelayMs:  taskgraph.Gap(conv.turns[i-1].startMs, t.startMs),
 				Inferred: true,
 			}
 			b.pass.Note(taskgraph.NoteServiceTime)
@@ -155,22 +155,22 @@ func (b *taskBuilder) addSession(c *conversation, name string, history turnHisto
 	return after
 }
 
-// buildCall builds the call of a turn and appends the turn to h.
-func (b *taskBuilder) buildCall(t *turn, id, mode string, h *turnHistory) trace.Node {
+// buildCall builds the call of a turn and appends the turn to history.
+func (b *taskBuilder) buildCall(t *turn, id, mode string, history *turnHistory) trace.Node {
 	n := trace.Node{ID: id, OutputTokens: chatcalls.OutputLength(b.pass, t.outputLimit, b.options)}
 	if t.hasMedia {
 		b.pass.Note("turns whose images, audio or video are not replayed")
 	}
 
 	if mode == readerkit.WholeTurns {
-		h.messages = nil
+		history.messages = nil
 	}
-	h.messages = slices.Concat(h.messages, t.messages)
-	h.thread.Add(b.pass, &n, h.messages, t.tools, nil)
+	history.messages = slices.Concat(history.messages, t.messages)
+	history.thread.Add(b.pass, &n, history.messages, t.tools, nil)
 
 	// The response is known only at run time, so the history gets a placeholder for it.
 	if mode != readerkit.DeltasWithResponses {
-		h.messages = append(h.messages, &chatcalls.Message{
+		history.messages = append(history.messages, &chatcalls.Message{
 			Role:     chatcalls.Assistant,
 			Content:  json.RawMessage(`""`),
 			OutputOf: id,

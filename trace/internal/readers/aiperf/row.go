@@ -12,7 +12,7 @@ import (
 )
 
 func readConversation(v jsonrow.Value) conversation {
-	c := conversation{
+	conv := conversation{
 		id:          v.Opt("session_id").Text(),
 		contextMode: readerkit.ContextMode(v),
 		preSpawns:   readerkit.Texts(v.Opt("pre_session_spawns")),
@@ -21,22 +21,22 @@ func readConversation(v jsonrow.Value) conversation {
 	turns := v.Opt("turns").List()
 	switch {
 	case v.Opt("orchestrator").Bool():
-		c.rounds = readRounds(v)
+		conv.rounds = readRounds(v)
 	case !v.Opt("turns").Exists():
 		// A row without turns is itself the only turn.
 		turns = []jsonrow.Value{v}
 		if !v.Opt("text_input").Exists() {
-			c.contextMode = cmp.Or(c.contextMode, readerkit.WholeTurns)
+			conv.contextMode = cmp.Or(conv.contextMode, readerkit.WholeTurns)
 		}
 	case len(turns) == 0:
 		v.Get("turns").Fail("a list of at least one turn")
 	}
 
 	for i, t := range turns {
-		c.turns = append(c.turns, readTurn(t))
-		c.turns[i].branches = readBranches(t, i, len(turns))
+		conv.turns = append(conv.turns, readTurn(t))
+		conv.turns[i].branches = readBranches(t, i, len(turns))
 	}
-	return c
+	return conv
 }
 
 func readTurn(v jsonrow.Value) turn {

@@ -120,14 +120,14 @@ func (s *sessionEvents) addNodes(p *readerkit.Pass, agent *taskgraph.Owner) {
 
 // connectToParent adds the edges from a parent to its child session and back. If no tool event
 // names the requests, they are inferred from the times.
-func (b *taskBuilder) connectToParent(s *sessionEvents) {
-	parentRequests := b.sessionNamed(s.parentID).requests
-	first := s.requests[0]
-	last := s.requests[len(s.requests)-1]
+func (b *taskBuilder) connectToParent(child *sessionEvents) {
+	parentRequests := b.sessionNamed(child.parentID).requests
+	first := child.requests[0]
+	last := child.requests[len(child.requests)-1]
 
 	// The child starts after the dispatch of its source, by default the parent's last request that started no later
 	// than the child.
-	source, isExplicit := b.requestByID[s.spawnTool.sourceRequestID]
+	source, isExplicit := b.requestByID[child.spawnTool.sourceRequestID]
 	if i := sort.Search(len(parentRequests), func(i int) bool { return parentRequests[i].startMs > first.startMs }); !isExplicit && i > 0 {
 		source = parentRequests[i-1]
 	}
@@ -141,11 +141,11 @@ func (b *taskBuilder) connectToParent(s *sessionEvents) {
 
 	// The consumer waits for the child's end. By default it is the parent's first request after that end, and a
 	// background child has none.
-	consumer, isExplicit := b.requestByID[s.spawnTool.consumerRequestID]
+	consumer, isExplicit := b.requestByID[child.spawnTool.consumerRequestID]
 	i := sort.Search(len(parentRequests), func(i int) bool {
 		return parentRequests[i].startMs >= last.endMs && parentRequests[i].startMs > first.startMs
 	})
-	if !isExplicit && !s.spawnTool.background && i < len(parentRequests) {
+	if !isExplicit && !child.spawnTool.background && i < len(parentRequests) {
 		consumer = parentRequests[i]
 	}
 	if consumer != nil {

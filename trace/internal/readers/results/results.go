@@ -181,15 +181,15 @@ func OpenGuideLLM(inputs []*trace.Input, _ readerkit.Options) (trace.Trace, erro
 }
 
 // recordGuideLLM returns a call with the session and the times of a request (GenerativeRequestStats).
-func recordGuideLLM(p *readerkit.Pass, n trace.Node, r jsonrow.Value) trace.Node {
-	n.Session = r.Opt("info").Opt("conversation_id").Text()
-	if agent := r.Opt("info").Opt("agent_id").Text(); agent != "default" {
+func recordGuideLLM(p *readerkit.Pass, n trace.Node, request jsonrow.Value) trace.Node {
+	n.Session = request.Opt("info").Opt("conversation_id").Text()
+	if agent := request.Opt("info").Opt("agent_id").Text(); agent != "default" {
 		n.Session = sessionOf(n.Session, agent)
 	}
-	startMs := p.Origin(r.Get("request_start_time", "start_time").Seconds())
-	p.Record(&n, startMs, startMs+r.Opt("time_to_first_token_ms").Millis(),
-		r.Opt("request_end_time", "end_time").Seconds())
-	p.RecordCached(&n, r.Opt("cached_tokens"))
+	startMs := p.Origin(request.Get("request_start_time", "start_time").Seconds())
+	p.Record(&n, startMs, startMs+request.Opt("time_to_first_token_ms").Millis(),
+		request.Opt("request_end_time", "end_time").Seconds())
+	p.RecordCached(&n, request.Opt("cached_tokens"))
 	return n
 }
 

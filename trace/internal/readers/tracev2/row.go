@@ -29,49 +29,49 @@ const (
 	maxGroupedPrompt = 10_000_000 // limit for prompts with a prefix group, whose block ids are generated here
 )
 
-func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
-	switch status := strings.ToLower(c.Text("status")); {
+func parse(p *readerkit.Pass, cells *readerkit.Cells, r *row) error {
+	switch status := strings.ToLower(cells.Text("status")); {
 	case strings.Trim(status, "abcdefghijklmnopqrstuvwxyz_") != "":
-		c.Fail("status", "a word such as ok, error or timeout")
+		cells.Fail("status", "a word such as ok, error or timeout")
 	case status != "" && status != "ok":
 		return trace.LeaveOut(tasks.FailedRequest)
 	}
 
-	n := p.Call(p.RowName(), c.Count("input_tokens"), c.Count("output_tokens"))
+	n := p.Call(p.RowName(), cells.Count("input_tokens"), cells.Count("output_tokens"))
 
 	// The row's id takes the place of the line number in the default name.
-	if id := c.Text("request_id"); id != "" {
+	if id := cells.Text("request_id"); id != "" {
 		n.ID = strings.TrimRight(n.ID, "0123456789") + id
 	}
 
-	if serverTokens := c.Count("server_input_tokens"); serverTokens > 0 && c.Text("prefix_group") == "" {
+	if serverTokens := cells.Count("server_input_tokens"); serverTokens > 0 && cells.Text("prefix_group") == "" {
 		n.InputTokens = serverTokens // with the chat template, as in effectiveInputTokenCount of BLIS
 	}
-	r.contextReset = c.Text("input_tokens_reset") != ""
+	r.contextReset = cells.Text("input_tokens_reset") != ""
 	if r.contextReset {
-		n.InputTokens = c.Count("input_tokens_reset")
+		n.InputTokens = cells.Count("input_tokens_reset")
 	}
 
-	r.prefixGroup = c.Text("prefix_group")
+	r.prefixGroup = cells.Text("prefix_group")
 	if r.prefixGroup != "" {
-		r.prefixTokens = c.Count("prefix_length")
+		r.prefixTokens = cells.Count("prefix_length")
 		if int(r.prefixTokens)+int(n.InputTokens) > maxGroupedPrompt {
-			c.Fail("prefix_length", "small enough for a prompt of at most "+human.Count(maxGroupedPrompt)+" tokens")
+			cells.Fail("prefix_length", "small enough for a prompt of at most "+human.Count(maxGroupedPrompt)+" tokens")
 		}
 	}
 
-	n.Session, n.Priority = c.Text("session_id"), c.Count("vllm_priority")
+	n.Session, n.Priority = cells.Text("session_id"), cells.Count("vllm_priority")
 	d := p.Details(&n)
-	d.Model = c.Text("model")
-	d.ImageTokens = c.Count("image_tokens")
-	d.Class = c.Text("slo_class")
-	d.Finish = c.Text("finish_reason")
-	r.startMs, r.thinkMs = c.Time("arrival_time_us", microsecondMs), c.Time("think_time_us", microsecondMs)
+	d.Model = cells.Text("model")
+	d.ImageTokens = cells.Count("image_tokens")
+	d.Class = cells.Text("slo_class")
+	d.Finish = cells.Text("finish_reason")
+	r.startMs, r.thinkMs = cells.Time("arrival_time_us", microsecondMs), cells.Time("think_time_us", microsecondMs)
 
 	// The times of chunks are on the clock of send_time_us, and 0 means unknown.
 	chunkMs := func(column string) float64 {
-		if ms := c.Time(column, microsecondMs); ms > 0 {
-			return r.startMs + (ms - c.Time("send_time_us", microsecondMs))
+		if ms := cells.Time(column, microsecondMs); ms > 0 {
+			return r.startMs + (ms - cells.Time("send_time_us", microsecondMs))
 		}
 		return math.NaN()
 	}
@@ -79,7 +79,7 @@ func parse(p *readerkit.Pass, c *readerkit.Cells, r *row) error {
 
 	r.place = p.At
 	r.call = n
-	r.round = c.Count("round_index")
+	r.round = cells.Count("round_index")
 	return nil
 }
 

@@ -105,10 +105,10 @@ func (c conversationReader) blockIDs(v jsonrow.Value, tokens int32) []uint64 {
 // addSubAgent adds a sub-agent. In kv-cache-tester's files its t is when its result arrived:
 // it started duration_ms earlier, and nested times count from there. In SemiAnalysis's
 // files t is its start, and nested times are on the conversation's clock.
-func (c conversationReader) addSubAgent(parent *taskgraph.Owner, e jsonrow.Value, atMs float64) {
-	child := parent.Spawn(parent.Session() + "/" + e.Get("agent_id").Name())
-	durationMs, entries := e.Opt("duration_ms").Millis(), e.Get("requests").List()
-	status, joinMs := e.Opt("status").Text(), 0.0
+func (c conversationReader) addSubAgent(parent *taskgraph.Owner, entry jsonrow.Value, atMs float64) {
+	child := parent.Spawn(parent.Session() + "/" + entry.Get("agent_id").Name())
+	durationMs, entries := entry.Opt("duration_ms").Millis(), entry.Get("requests").List()
+	status, joinMs := entry.Opt("status").Text(), 0.0
 	background := status == "async_launched"
 
 	// A nested time before the sub-agent's own t shows that the nested times count from the sub-agent's start.
