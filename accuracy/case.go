@@ -22,10 +22,10 @@ type Case struct {
 
 	Hardware, Model, Engine, Version string
 	Mode, Arrival                    string
-	Weights, Cache                   string // number formats, "" or unspecified: not stated
+	Weights, Cache                   string // number formats; "" or "unspecified" if not stated
 	Spread                           string // length distribution
 	GPUs                             int
-	TP, PP, DP, ExpertTP, ExpertEP   int // 0: not stated
+	TP, PP, DP, ExpertTP, ExpertEP   int // parallel sizes, or 0 if not stated
 	Input, Output                    int // nominal tokens
 	Concurrency, Batch               int
 	MaxSeqs, MaxTokens               int
@@ -38,7 +38,7 @@ type Case struct {
 	FirstDoubt                       string            // why its TTFT cannot be compared, "" if it can
 
 	Values   []Value
-	Requests int // number sent; 0: not stated
+	Requests int // number sent, or 0 if not stated
 
 	Run      string // name of its description in runs.jsonl, or ""
 	Feature  string // the feature under test, such as speculation
@@ -53,7 +53,7 @@ type Value struct {
 	Metric, Stat string
 	Value        float64
 	Unit         string
-	Stage        string // index of the load's stage, from 0; "": the whole run
+	Stage        string // index of the load's stage, from 0, or "" for the whole run
 }
 
 // Name returns the metric and statistic, such as "ttft mean".
@@ -173,7 +173,8 @@ func newCase(r *table.Row) *Case {
 	return c
 }
 
-// multiSourcePublishers have several sources, whose names begin with the publisher's.
+// multiSourcePublishers lists the publishers that have several sources. Each source's name begins with its publisher's
+// name.
 var multiSourcePublishers = []string{"gpustack", "inferencex", "llm-d", "trtllm", "blis"}
 
 // Origin identifies the publisher who ran the case. AIConfigurator's sample mixes InferenceX's sweeps

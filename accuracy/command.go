@@ -15,7 +15,7 @@ import (
 const commandKey = "server_command"
 
 // addCommandSettings adds the settings of a case that states its server's command. The command overrides the columns.
-// The entries base_model and base_weights name a checkpoint that the catalogue lacks.
+// If the catalogue lacks the command's checkpoint, the entries base_model and base_weights of c.Extra describe it.
 func (c *Case) addCommandSettings(s *settingList) error {
 	gpu, err := hardware.Find(c.Hardware)
 	if err != nil {
@@ -56,7 +56,7 @@ func (c *Case) addCommandSettings(s *settingList) error {
 	return nil
 }
 
-// dropOverridden drops the settings that a later one replaces.
+// dropOverridden keeps only the last setting of each key.
 func (s *settingList) dropOverridden() {
 	lastIndex := map[string]int{}
 	for i, pair := range *s {

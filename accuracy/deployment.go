@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-// Deploy returns the uncalibrated roofline setup of a case, or an error that names the unsupported
-// part. Of a prefill and a decode pool, it is the decode pool's.
+// Deploy returns the uncalibrated roofline setup of a case, or an error that names the unsupported part. For a case
+// with a prefill and a decode pool, it returns the decode pool's setup.
 func Deploy(c *Case) (roofline.Setup, error) {
 	plan, err := c.resolvePlan()
 	if err != nil {
@@ -46,12 +46,11 @@ func modelName(name string) string {
 	return name
 }
 
-// enginePreset returns the engine preset of a case.
 func (c *Case) enginePreset() (roofline.Engine, error) { return roofline.FindEngine(c.presetName()) }
 
-// presetName names the preset. The Splitwise profile of 2023 ran without CUDA graphs. The preset vllm-0.12 has the
-// host time of synchronous scheduling. Sources that give no version of vLLM date from before 0.13.
-// NIM 1.8 and builds that are named after a day of 2025 predate TensorRT-LLM 1.1.
+// presetName chooses the engine preset that matches the age of the case's engine. The Splitwise profile of 2023 ran
+// without CUDA graphs. The preset vllm-0.12 has the host time of synchronous scheduling. Sources that give no version
+// of vLLM date from before 0.13. NIM 1.8 and builds that are named after a day of 2025 predate TensorRT-LLM 1.1.
 func (c *Case) presetName() string {
 	switch {
 	case c.Source == "splitwise-sim-profile":
@@ -104,12 +103,13 @@ func Price(s roofline.Setup, calibrated bool) (latency.Model, error) {
 	return latency.Scale(m, 1, 1)
 }
 
-// checkpoint returns the name and the setting latency.weights under which a user would ask for the case's
-// checkpoint. Sources give a base model and a number format. Checkpoints with experts differ in the parts
-// that they quantise, which the catalogue knows by their names.
+// checkpoint returns the model name and the setting latency.weights under which a user would ask for the case's
+// checkpoint. Sources give a base model and a number format. MoE checkpoints differ in which parts they quantise, so a
+// catalogue entry for that very checkpoint is preferred.
 func (c *Case) checkpoint(base string, m *arch.Model) (name, weights string, err error) {
+	// A native MXFP4 model keeps its format, because sources call the only checkpoint of gpt-oss nvfp4.
 	nativeFormat := m.Weights[arch.Experts]
-	if c.Weights == "" || c.Weights == "unspecified" || nativeFormat == precision.MXFP4 { // sources call gpt-oss's only checkpoint nvfp4
+	if c.Weights == "" || c.Weights == "unspecified" || nativeFormat == precision.MXFP4 {
 		return base, "", nil
 	}
 

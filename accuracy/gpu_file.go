@@ -22,8 +22,5 @@ func (c *Case) writeGPUFile() (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return f.Name(), errors.Join(
-		hardware.WriteCSV(f, []hardware.GPU{support.AtFullSlot(gpu)}),
-		f.Close(),
-	)
+	return f.Name(), errors.Join(hardware.WriteCSV(f, []hardware.GPU{support.AtFullSlot(gpu)}), f.Close())
 }

@@ -20,7 +20,7 @@ type TableErrors struct {
 	// curve held out.
 	Shapes fit.Errors `json:"without_shape"`
 	Points fit.Errors `json:"without_point"`
-	// Errors of the built-in law: overall, and on attention over at least 8,192 tokens.
+	// Law has the errors of the built-in law on all kernels, and LongLaw on attention over at least 8,192 tokens.
 	Law     fit.Errors `json:"law"`
 	LongLaw fit.Errors `json:"law_long"`
 }

@@ -36,7 +36,7 @@ func (c *Case) isSingleRequest() bool {
 	return c.isFixedBatch() && c.Batch == 1 && c.measuredValue(singleRequestThroughput) > 0
 }
 
-// isFixedBatch reports whether a batch starts and ends together.
+// isFixedBatch reports whether the case is one batch whose requests start and end together.
 func (c *Case) isFixedBatch() bool {
 	isStatic := c.Mode == "static-batch" && c.Output > 0
 	return c.Batch > 0 && c.Input > 0 && (isStatic || c.Mode == "forward-step")
@@ -67,11 +67,11 @@ func (c *Case) checkComparable() error {
 
 const (
 	promptsPerSlot  = 10                 // prompts that closed-loop sweeps send per unit of concurrency
-	offlineRequests = 2000               // per rank in a maximum-throughput run that does not say
+	offlineRequests = 2000               // per rank, if a maximum-throughput run states no number
 	sweepSpread     = "uniform[0.8,1.0]" // lengths as fractions of the nominal length
 )
 
-// loadSpec describes the requests of a case.
+// loadSpec returns the load from the case's run description, or else derives it from the columns.
 func (c *Case) loadSpec() (*loadSpec, error) {
 	if c.description != nil {
 		return &c.description.Load, nil
@@ -128,8 +128,8 @@ func (c *Case) lengthDistribution(nominal int) lengthDistribution {
 	return lengthDistribution{Low: n, High: n}
 }
 
-// meanOutput returns the mean output length. These runs could stop early, so it uses (latency −
-// TTFT) / ITL + 1 if that is less than the requested length.
+// meanOutput returns the mean output length of a run with rate stages. Its requests could stop early, so the result is
+// (latency − TTFT) / ITL + 1 if that is less than the requested length.
 func (c *Case) meanOutput() int {
 	itl := c.measuredValue("itl mean")
 	ttft := c.measuredValue("ttft mean")

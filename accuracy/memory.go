@@ -12,8 +12,8 @@ import (
 // memoryError reports that the estimate of the memory may leave too little KV cache for a run.
 type memoryError struct{ error }
 
-// minCacheSettings returns the settings that give each pool room for the longest request, which the measured
-// server evidently had. It returns none for weights beyond the whole GPU, since the description is then wrong.
+// minCacheSettings returns the settings that give each pool room for the longest request, which the measured server
+// evidently had. It returns nil if the weights alone fill the GPU, since the case must then be described wrongly.
 func (c *Case) minCacheSettings() (overrides []string) {
 	// Resolve the plan with a cache so large that no shortage of blocks stops it.
 	const key, plentyOfBlocks = "engine.num_gpu_blocks=", 1 << 24
@@ -39,7 +39,7 @@ func (c *Case) minCacheSettings() (overrides []string) {
 	return overrides
 }
 
-// poolKeyPrefix returns the prefix of a pool's own keys.
+// poolKeyPrefix returns the prefix of the configuration keys that apply to p alone.
 func poolKeyPrefix(p *run.Pool) string {
 	if p.Role == metrics.Aggregated {
 		return ""

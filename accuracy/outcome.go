@@ -27,19 +27,21 @@ type Outcome struct {
 	Experts bool
 	// LeftOut is the reason for a missing prediction, or "".
 	LeftOut string
-	// Predicted mean TTFT of the initial burst and of the later requests.
+	// WaveMs is the predicted mean TTFT of a closed loop's initial burst, and SteadyMs that of the later requests.
 	WaveMs, SteadyMs float64
 	// Deployments describes the pools. Calibrated is set if the calibration applied to them.
 	Deployments []calibration.Deployment
 	Calibrated  bool
-	// Split is set for a time or a throughput if [Options].Split is.
+	// Split breaks a predicted time or throughput into its parts. It is nil unless [Options].Split is set and a fit can
+	// use the run.
 	Split *Split
 }
 
 // Error returns the relative error.
 func (o *Outcome) Error() float64 { return o.Predicted/o.Value.Value - 1 }
 
-// Slower returns the predicted over the measured time; for a throughput, that of the run.
+// Slower returns the predicted time divided by the measured time. For a throughput, it compares the durations of the
+// run.
 func (o *Outcome) Slower() float64 {
 	if o.Value.isThroughput() {
 		return o.Value.Value / o.Predicted
@@ -50,7 +52,7 @@ func (o *Outcome) Slower() float64 {
 // Options configures [Predict].
 type Options struct {
 	Calibrated bool
-	Workers    int // concurrent cases; 0: GOMAXPROCS
+	Workers    int // cases that are predicted concurrently; 0 means GOMAXPROCS
 	Progress   func(done, of int)
 	// Weigh, if set, calibrates each pool's setup in place of the built-in terms.
 	Weigh func(*Case, *roofline.Setup)
@@ -76,8 +78,7 @@ func Predict(ctx context.Context, cases []*Case, o Options) ([]Outcome, error) {
 	var wg sync.WaitGroup
 	for range o.Workers {
 		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(cases) &&
-				ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+			for i := int(next.Add(1)) - 1; i < len(cases) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
 				byCase[i] = predictCase(ctx, cases[i], o)
 				if n := int(done.Add(1)); o.Progress != nil {
 					o.Progress(n, len(cases))
@@ -145,7 +146,7 @@ type casePredictor struct {
 	timelines                      *passTimelines // nil without [Options].Split
 }
 
-// run fills in the results. overrides holds settings beside the case's own.
+// run resolves the plan and fills in the predictions. The settings in overrides are applied after the case's own.
 func (p *casePredictor) run(ctx context.Context, overrides ...string) (err error) {
 	if err := p.checkComparable(); err != nil {
 		return err
@@ -200,7 +201,8 @@ func (p *casePredictor) canSplit() bool {
 	return p.Extra[standInKey] == "" && (p.description == nil || p.description.Load.Kind != kindSteadyDecodes)
 }
 
-// buildLatencyModels gives each pool its latency model, as [run.Plan.BuildModels] would but for [Options].Weigh.
+// buildLatencyModels gives each pool its latency model. Unlike [run.Plan.BuildModels], it honours [Options].Weigh. It
+// also describes the deployments and prepares the timelines, if any are needed.
 func (p *casePredictor) buildLatencyModels() error {
 	if p.Split && len(p.plan.Buckets) == 1 && !p.hasOnlyBlockCounts() && p.canSplit() {
 		p.timelines = &passTimelines{byInstance: map[instanceKey]*instanceTimeline{}}
@@ -248,7 +250,8 @@ func (p *casePredictor) buildLatencyModels() error {
 	return nil
 }
 
-// simulateLoad runs the requests on the plan.
+// simulateLoad predicts the metrics of a load. Steady decodes and static batches need only the latency model, and other
+// loads are simulated as a trace. passes may be nil.
 func (p *casePredictor) simulateLoad(
 	ctx context.Context, load *loadSpec, passes cluster.PassObserver,
 ) (_ *predictions, err error) {
@@ -266,7 +269,7 @@ func (p *casePredictor) simulateLoad(
 		return nil, err
 	}
 
-	// Stage 0 of such a load only prepares the caches.
+	// Stage 0 of a load of repeats only prepares the caches.
 	if load.Kind == kindRepeats {
 		calls = calls.inStage("1")
 	}

@@ -13,9 +13,11 @@ import (
 
 // predictions holds the predicted metrics of a case.
 type predictions struct {
-	calls                    callResults
-	byStage                  map[string]map[string]float64 // by [Value.Stage] and [Value.Name], in ms, tokens/s or blocks
-	waveTTFTMs, steadyTTFTMs float64                       // means over a closed loop's initial burst, and over its later requests
+	calls   callResults
+	byStage map[string]map[string]float64 // by [Value.Stage] and [Value.Name], in ms, tokens/s or blocks
+
+	// These are the mean TTFTs of a closed loop's initial burst and of its later requests.
+	waveTTFTMs, steadyTTFTMs float64
 }
 
 // valueFor returns the prediction for v, in the unit of v.
@@ -30,7 +32,7 @@ func (p *predictions) valueFor(v *Value) (float64, bool) {
 // isThroughput reports whether a larger value means a faster server.
 func (v *Value) isThroughput() bool { return strings.Contains(v.Metric, "throughput") }
 
-// timeMs returns the prediction for v as a time.
+// timeMs returns the prediction for v in ms. For a throughput, that is the duration of the run.
 func (p *predictions) timeMs(v *Value) float64 {
 	if v.isThroughput() {
 		return p.byStage[v.Stage]["run_time total"]
@@ -53,14 +55,12 @@ func predictionsOf(c *Case, plan *run.Plan, calls callResults) *predictions {
 	}
 
 	if n := plan.Arrival.Concurrency; n != nil && *n < len(calls) {
-		p.waveTTFTMs, p.steadyTTFTMs =
-			Mean(calls[:*n].aggregate().TTFT),
-			Mean(calls[*n:].aggregate().TTFT)
+		p.waveTTFTMs, p.steadyTTFTMs = Mean(calls[:*n].aggregate().TTFT), Mean(calls[*n:].aggregate().TTFT)
 	}
 	return p
 }
 
-// servedMetrics returns the metrics of a simulated run by name.
+// servedMetrics returns the metrics of a simulated run by [Value.Name].
 func servedMetrics(plan *run.Plan, r *Served) map[string]float64 {
 	byName := throughputs(plan, r.promptTokens, r.Tokens, r.ClockMs)
 	maps.Copy(byName, latencyStats(r))
@@ -69,7 +69,7 @@ func servedMetrics(plan *run.Plan, r *Served) map[string]float64 {
 	return byName
 }
 
-// throughputs returns the time of a run and its rates by name.
+// throughputs returns the duration and the token rates of a run by [Value.Name].
 func throughputs(plan *run.Plan, prompts, outputs int64, ms float64) map[string]float64 {
 	gpus := 0
 	for _, p := range plan.PoolInfos() {
@@ -86,7 +86,7 @@ func throughputs(plan *run.Plan, prompts, outputs int64, ms float64) map[string]
 	return byName
 }
 
-// latencyStats returns the latency statistics of a run by name.
+// latencyStats returns the means and percentiles of a run's latencies by [Value.Name].
 func latencyStats(r *Served) map[string]float64 {
 	byName := map[string]float64{}
 	for name, list := range map[string][]float64{"ttft": r.TTFT, "tpot": r.TPOT, "request_latency": r.E2E} {
@@ -99,7 +99,6 @@ func latencyStats(r *Served) map[string]float64 {
 	return byName
 }
 
-// staticBatchMetrics returns the metrics of a static batch by name.
 func staticBatchMetrics(batch *callResult) map[string]float64 {
 	byName := map[string]float64{}
 	for _, stat := range []string{" mean", " median", " value"} {

@@ -76,12 +76,8 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err := engine.Resolve(&cfg.Engine); err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	served, err := simulateTrace(
-		context.Background(),
-		run.SingleBucketPlan(run.FixedPool(1, cfg.Engine, model)),
-		workload,
-		nil,
-	)
+	served, err := simulateTrace(context.Background(),
+		run.SingleBucketPlan(run.FixedPool(1, cfg.Engine, model)), workload, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
@@ -96,7 +92,7 @@ func Recorded(folder string) ([]Outcome, error) {
 	return compareLatencies(c, measured, served.aggregate()), nil
 }
 
-// compareLatencies compares the latency statistics of two runs of the same requests.
+// compareLatencies pairs the means and percentiles of two runs of the same requests.
 func compareLatencies(c *Case, measured, predicted *Served) []Outcome {
 	want, got := latencyStats(measured), latencyStats(predicted)
 	var outcomes []Outcome
@@ -110,7 +106,7 @@ func compareLatencies(c *Case, measured, predicted *Served) []Outcome {
 	return outcomes
 }
 
-// recordedRequest is a line of requests.jsonl, times in seconds.
+// recordedRequest is a line of requests.jsonl. Its times are in seconds.
 type recordedRequest struct {
 	Output  int     `json:"output_toks"`
 	Queued  float64 `json:"queued_ts"`
@@ -119,7 +115,7 @@ type recordedRequest struct {
 	Arrival float64 `json:"arrival_time"`
 }
 
-// readRequests reads the measured request times.
+// readRequests reads requests.jsonl, and converts its timestamps to latencies in ms.
 func readRequests(path string) (*Served, error) {
 	f, err := os.Open(path)
 	if err != nil {

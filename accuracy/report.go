@@ -111,8 +111,10 @@ func (g *Group) compare(o *Group) int {
 		}
 		return 0
 	}
-	return cmp.Or(cmp.Compare(g.Metric, o.Metric),
-		cmp.Compare(experts(g), experts(o)), cmp.Compare(g.Trust, o.Trust),
+	return cmp.Or(
+		cmp.Compare(g.Metric, o.Metric),
+		cmp.Compare(experts(g), experts(o)),
+		cmp.Compare(g.Trust, o.Trust),
 		cmp.Compare(g.Source, o.Source),
 		cmp.Compare(g.Engine, o.Engine),
 		cmp.Compare(g.Model, o.Model),
@@ -141,7 +143,7 @@ func (g *Group) computeErrors() {
 	}
 }
 
-// countLeftOut counts the skipped outcomes by reason.
+// countLeftOut counts the skipped outcomes by reason, the most frequent reason first.
 func countLeftOut(outcomes []Outcome) []LeftOut {
 	counts := map[string]int{}
 	for i := range outcomes {

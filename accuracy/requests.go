@@ -53,13 +53,14 @@ type loadSpec struct {
 	Evict    int     `json:"evict"` // tokens that are sent to push the earlier prompts out
 }
 
-// Limits of a load, which is held in memory.
+// These limits keep a generated load small enough to fit in memory.
 const (
 	maxCalls  = 1 << 21
 	maxTokens = 1 << 24
 )
 
-// stageMs is the time from the start of one stage to the next, in which it drains.
+// stageMs is the time from the start of one stage to the start of the next. It is long enough for a stage's requests to
+// finish.
 const stageMs = 1e7
 
 // validate returns an error if the load cannot be generated.
@@ -72,9 +73,8 @@ func (l *loadSpec) validate() error {
 		// A stage is a rate and a duration in seconds. It may fill half of stageMs, which leaves time to drain.
 		for _, s := range l.Stages {
 			if !(s[0] > 0 && s[0]*s[1] >= 1 && s[1] <= stageMs/2000) {
-				return usererr.Invalid("a stage", s, fmt.Sprintf(
-					"a rate and at most %.0f seconds that give at least one request",
-					stageMs/2000))
+				return usererr.Invalid("a stage", s,
+					fmt.Sprintf("a rate and at most %.0f seconds that give at least one request", stageMs/2000))
 			}
 			calls += float64(s[0] * s[1])
 		}
@@ -134,8 +134,7 @@ func (l *loadSpec) validate() error {
 // longestRequest returns the tokens of the longest request, or for lognormal lengths of a typical one.
 func (l *loadSpec) longestRequest() float64 {
 	output := max(l.Output.High, l.Output.Mean)
-	tokens := max(l.Input.High, l.Input.Mean) + float64(l.Prefix) +
-		float64(l.Question) + float64(l.First) + output
+	tokens := max(l.Input.High, l.Input.Mean) + float64(l.Prefix) + float64(l.Question) + float64(l.First) + output
 	for _, added := range l.Added {
 		tokens += float64(added) + output
 	}
@@ -173,8 +172,8 @@ func decodeStrictly(text []byte, v any) error {
 
 func (d *lengthDistribution) lowOrMean() float64 { return max(d.Low, d.Mean) }
 
-// sample returns n lengths with the distribution's mean, however few they are: evenly spaced quantiles
-// in random order, or scaled lognormal samples.
+// sample returns n lengths in random order, whose mean is close to the distribution's even for a small n. They are
+// evenly spaced quantiles of a uniform distribution, or lognormal samples that are scaled to the mean and then capped.
 func (d *lengthDistribution) sample(n int, r *arrival.Rand) []int32 {
 	values, sum := make([]float64, n), 0.0
 	for i := range values {
@@ -272,10 +271,7 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 			}
 			task.Nodes[0].Input = trace.PrivatePrompt(question, l.Question)
 			if l.Prefix > 0 {
-				task.Nodes[0].Input = trace.PrivatePrompt(
-					fmt.Sprint("group ", prompt%l.Groups),
-					l.Prefix,
-				).
+				task.Nodes[0].Input = trace.PrivatePrompt(fmt.Sprint("group ", prompt%l.Groups), l.Prefix).
 					Extend(l.Prefix, task.Nodes[0].Input)
 			}
 			tasks = append(tasks, task)
@@ -284,7 +280,7 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	return tasks
 }
 
-// sessionTasks gives each session the tools' outputs in an order of its own.
+// sessionTasks returns one task for each session. Each session adds the tool outputs in its own random order.
 func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	for session, ms := range l.arrivalTimes(l.Sessions, l.Rate, r) {
 		task := &trace.Task{ID: strconv.Itoa(session), ReleaseMs: ms}
@@ -301,14 +297,10 @@ func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 				trace.PrivatePrompt(node.ID, added),
 				trace.Generated(node.ID, int(node.OutputTokens))
 			if turn > 0 {
-				node.Input, node.Keep =
-					context.Extend(context.Len(), node.Input),
-					int32(context.Len())
+				node.Input, node.Keep = context.Extend(context.Len(), node.Input), int32(context.Len())
 				node.After = []trace.Edge{{From: node.Extends, Trigger: trace.Completion, DelayMs: l.ToolMs}}
 			}
-			node.InputTokens, context =
-				int32(node.Input.Len()),
-				node.Input.Extend(node.Input.Len(), node.Output)
+			node.InputTokens, context = int32(node.Input.Len()), node.Input.Extend(node.Input.Len(), node.Output)
 			task.Nodes = append(task.Nodes, node)
 		}
 		tasks = append(tasks, task)

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// roundTasks makes a task of each round, in the stage of its number from 1. The clients go in random order.
+// roundTasks returns one task for each round. Round n, counted from 1, runs in stage n, with its clients in random
+// order.
 func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	histories, order := make([]*token.Seq, l.Sessions), make([]int, l.Sessions)
 	for client := range order {
@@ -36,10 +37,7 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 				node.After = []trace.Edge{{From: int32(i - l.Parallel), Trigger: trace.Completion}}
 			}
 
-			histories[client] = node.Input.Extend(
-				node.Input.Len(),
-				trace.Generated(node.ID, int(node.OutputTokens)),
-			)
+			histories[client] = node.Input.Extend(node.Input.Len(), trace.Generated(node.ID, int(node.OutputTokens)))
 			task.Nodes = append(task.Nodes, node)
 		}
 		tasks = append(tasks, task)
@@ -47,13 +45,12 @@ func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	return tasks
 }
 
-// repeatedTasks sends the prompts that shall hit and those that evict them in stage 0, which is not measured.
-// All prompts follow at once in stage 1.
+// repeatedTasks first sends the prompts that are meant to hit the cache, and then other prompts that evict them from
+// the GPU. That is stage 0, which is not measured. All l.Requests prompts follow at once in stage 1.
 func (l *loadSpec) repeatedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	const evictingTokens = 8192
 	send := func(stage int, name string, tokens int) {
-		t := singleCallTask(len(tasks), stageMs*float64(stage),
-			int32(tokens), int32(l.Output.lowOrMean()))
+		t := singleCallTask(len(tasks), stageMs*float64(stage), int32(tokens), int32(l.Output.lowOrMean()))
 		t.Nodes[0].Input = trace.PrivatePrompt(name, tokens)
 		tasks = append(tasks, t)
 	}

@@ -57,9 +57,9 @@ func (c *Case) resolvePlan(overrides ...string) (*run.Plan, error) {
 type Served struct {
 	TTFT, TPOT, E2E []float64 // latencies of each request, in order of arrival; TPOT is NaN below two tokens
 	Arrival         []float64 // arrival times
-	// Wave is the number of requests in the initial burst.
+	// Wave is meant for the number of requests in the initial burst, but this package does not set it.
 	Wave int
-	// Total output tokens and duration of the run.
+	// Tokens is the total of the output tokens, and ClockMs the duration of the run.
 	Tokens  int64
 	ClockMs float64
 
@@ -72,13 +72,14 @@ type callResults []callResult
 
 type callResult struct {
 	arrivalMs, ttftMs, tpotMs, e2eMs        float64
-	frontMs, transferMs                     float64 // before the engine; between the pools
+	frontMs, transferMs                     float64 // time in the front end, and time of the KV transfer
 	inputTokens, outputTokens, cachedTokens int32
 	task                                    string
 	prefillInstance, decodeInstance         instanceKey
 }
 
-// simulateTrace runs a trace. Every call must complete.
+// simulateTrace returns an error unless every call completes. If the first incomplete call was rejected, the error is a
+// [memoryError].
 func simulateTrace(
 	ctx context.Context, plan *run.Plan, t trace.Trace, passes cluster.PassObserver,
 ) (calls callResults, err error) {
@@ -131,7 +132,7 @@ func (list callResults) inStage(name string) callResults {
 	})
 }
 
-// aggregate gathers the results of some calls, of which there must be one.
+// aggregate collects the latencies and the totals of the calls. The list must not be empty.
 func (list callResults) aggregate() *Served {
 	served, spanByTask := &Served{}, map[string][2]float64{}
 	var taskOrder []string

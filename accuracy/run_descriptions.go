@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// runsFile lies beside a table of measurements whose rows name a run.
+// runsFile is the file of run descriptions. It lies beside a table of measurements whose rows name a run.
 const runsFile = "runs.jsonl"
 
 // standInRuns describes published runs whose table comes without a [runsFile]. Their loads and settings are
@@ -23,7 +23,7 @@ const runsFile = "runs.jsonl"
 //go:embed runs.jsonl
 var standInRuns []byte
 
-// standInKey is the entry of [Case].Extra that marks a run with such a description.
+// standInKey is the entry of [Case].Extra that marks a run whose description is from [standInRuns].
 const standInKey = "stand_in"
 
 // runDescription is a line of [runsFile]: a run that the columns of a table cannot describe.
@@ -60,7 +60,8 @@ func readDescriptions(file string, text []byte) (map[string]*runDescription, err
 	return runs, nil
 }
 
-// attachDescriptions gives the cases that name a run its description from a file.
+// attachDescriptions reads the file at path, and gives each case that names a run its description. If the file does not
+// exist, it tries [standInRuns].
 func attachDescriptions(cases []*Case, path string) error {
 	if !slices.ContainsFunc(cases, func(c *Case) bool { return c.Run != "" }) {
 		return nil
@@ -87,8 +88,8 @@ func attachDescriptions(cases []*Case, path string) error {
 	return nil
 }
 
-// attachStandIns gives the cases their descriptions from [standInRuns], and reports whether any case has one. The other
-// named runs are left out.
+// attachStandIns gives the cases their descriptions from [standInRuns], and returns true if any case got one. A case
+// that names any other run is marked as not comparable.
 func attachStandIns(cases []*Case) (found bool) {
 	runs, _ := readDescriptions(runsFile, standInRuns) // a test reads them
 	for _, c := range cases {
@@ -103,7 +104,7 @@ func attachStandIns(cases []*Case) (found bool) {
 	return found
 }
 
-// addSection sets each key of a section of a configuration.
+// addSection flattens a nested section of a configuration into settings with dotted keys.
 func (s *settingList) addSection(prefix string, section map[string]any) {
 	for _, key := range slices.Sorted(maps.Keys(section)) {
 		if inner, ok := section[key].(map[string]any); ok && len(inner) > 0 {

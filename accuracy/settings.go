@@ -22,8 +22,8 @@ func (s *settingList) set(key string, value any) {
 	}
 }
 
-// Settings returns the case's deployment as the key=value settings of a configuration. What the
-// case does not state is left to the defaults. Entries of Extra that have a dot are keys too.
+// Settings returns the case's deployment as the key=value settings of a configuration. What the case does not state is
+// left to the defaults. An entry of Extra whose key has a dot and no space is passed on as a setting.
 func (c *Case) Settings() ([]string, error) {
 	var s settingList
 	if c.description != nil {
@@ -60,7 +60,7 @@ func (c *Case) usesLMCache() bool {
 	return cluster["cache"] != nil && (c.Source == "gpustack-lmcache" || c.Source == "agent-offload-study")
 }
 
-// addColumnSettings adds the settings that the columns state.
+// addColumnSettings describes the server of a case that has neither a run description nor a server command.
 func (c *Case) addColumnSettings(s *settingList) error {
 	gpu, err := hardware.Find(c.Hardware)
 	if err != nil {
@@ -90,13 +90,8 @@ func (c *Case) addColumnSettings(s *settingList) error {
 	}
 
 	if c.Mode != "disagg" {
-		c.addPoolSettings(s, model, "", "cluster.", poolSizes{
-			c.TP,
-			c.DP,
-			c.PP,
-			c.ExpertEP,
-			int(c.extraNumber("num_workers")),
-		})
+		c.addPoolSettings(s, model, "", "cluster.",
+			poolSizes{c.TP, c.DP, c.PP, c.ExpertEP, int(c.extraNumber("num_workers"))})
 		return nil
 	}
 
@@ -118,8 +113,8 @@ func (c *Case) addColumnSettings(s *settingList) error {
 	return nil
 }
 
-// addEngineSettings adds the engine's settings. It picks the oldest scheduler rules, since the measurements are
-// older still.
+// addEngineSettings picks the oldest scheduler rules that support the case, since the measurements are older still, and
+// adds the engine's preset and limits.
 func (c *Case) addEngineSettings(s *settingList) error {
 	preset, err := c.enginePreset()
 	if err != nil {
@@ -159,7 +154,6 @@ func (c *Case) addEngineSettings(s *settingList) error {
 // poolSizes describes a pool; 0 means not stated.
 type poolSizes struct{ tp, dp, pp, ep, instances int }
 
-// addPoolSettings adds the sizes of a pool, under the prefixes of its keys.
 func (c *Case) addPoolSettings(s *settingList, model *arch.Model, enginePrefix, clusterPrefix string, sizes poolSizes) {
 	s.set(clusterPrefix+"num_instances", sizes.instances)
 	s.set(enginePrefix+"engine.tensor_parallel_size", sizes.tp)

@@ -38,7 +38,8 @@ const (
 	warmCache        = "earlier runs with the same seed had filled the prefix cache"
 )
 
-// unknownSpeculation holds for DeepSeek's prefill and decode pools, which ran both with and without MTP.
+// unknownSpeculation is the reason for not comparing DeepSeek's disaggregated runs, which ran both with and without
+// MTP.
 const unknownSpeculation = "the row does not say whether the run speculated"
 
 //go:embed sweeps.csv
@@ -86,10 +87,7 @@ func readSweeps(file string, text []byte) ([]sweepSettings, error) {
 func (s *sweepSettings) covers(c *Case, gpu, model string) bool {
 	same := func(condition, value string) bool { return condition == "" || condition == value }
 	sameSize := func(condition, value int) bool { return condition == 0 || condition == max(value, 1) }
-	sameStack := same(s.engine, c.Engine) &&
-		same(s.gpu, gpu) &&
-		same(s.model, model) &&
-		same(s.weights, c.Weights)
+	sameStack := same(s.engine, c.Engine) && same(s.gpu, gpu) && same(s.model, model) && same(s.weights, c.Weights)
 	sameSource := strings.HasPrefix(c.Version, s.version) && strings.HasPrefix(c.Extra["origin"], s.origin)
 	inPeriod := s.since <= c.Day && (s.until == "" || c.Day < s.until)
 	sameLayout := sameSize(s.tp, c.TP) && sameSize(s.ep, c.ExpertEP)
@@ -151,7 +149,8 @@ func (c *Case) countGPUsOnce() {
 	}
 }
 
-// applySweep copies the settings of s that c lacks.
+// applySweep applies the settings of s to c. The limits, cache format, memory utilization and length spread that c
+// states itself are kept.
 func (c *Case) applySweep(s *sweepSettings) {
 	c.Doubt = s.skipReason
 	c.Async = s.asyncScheduling

@@ -13,13 +13,14 @@ import (
 // instanceKey identifies an instance. pool is 1 for the decode pool of a pair, and otherwise 0.
 type instanceKey struct{ pool, instance int32 }
 
-// passTimelines adds up the time of a run's passes by instance and group.
+// passTimelines adds up the time of a run's passes by instance and by [roofline.Group].
 type passTimelines struct {
 	pools      []poolBreakdown
 	byInstance map[instanceKey]*instanceTimeline
 }
 
-// Passes implements [cluster.PassObserver]: a stretch counts as its middle pass.
+// Passes implements [cluster.PassObserver]. The time of a stretch of passes is divided among the groups in the
+// proportions of its middle pass.
 func (t *passTimelines) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
 	if first.Idle() {
 		return
@@ -56,7 +57,7 @@ type poolBreakdown struct {
 	totalMs           roofline.Parts
 }
 
-// passBucket groups passes whose sums agree within 25 %, and thus have similar time fractions.
+// passBucket groups passes whose token and sequence counts agree within 25 %, and thus have similar time fractions.
 type passBucket [4]uint64
 
 // groupFractions returns the fraction of a pass's time that each group takes.
@@ -88,12 +89,12 @@ func addScaled(sum, p *roofline.Parts, factor float64) {
 
 // instanceTimeline holds the passes of one instance.
 type instanceTimeline struct {
-	startMs      []float64        // of each stretch of passes
-	cumulativeMs []roofline.Parts // before each stretch
+	startMs      []float64        // when each stretch of passes started
+	cumulativeMs []roofline.Parts // the total pass time before each stretch
 	totalMs      roofline.Parts
 }
 
-// addTimeBetween adds the time between two instants to sum. t may be nil.
+// addTimeBetween adds the pass time between two instants to sum. t may be nil.
 func (t *instanceTimeline) addTimeBetween(sum *roofline.Parts, fromMs, toMs float64) {
 	if t == nil {
 		return

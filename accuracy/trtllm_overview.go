@@ -36,7 +36,7 @@ func (c *Case) fillFromTRTLLMOverview() {
 	}
 }
 
-// overviewRequests returns the number of requests of such a run.
+// overviewRequests returns the number of requests that TensorRT-LLM's performance overview sends at these lengths.
 func overviewRequests(input, output int) int {
 	switch tokens := input + output; {
 	case tokens <= 256:

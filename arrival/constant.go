@@ -25,5 +25,5 @@ func (c Constant) Next(n int64, _ float64, _ *Rand) float64 {
 	return float64(n) * 1000 / c.PerSecond
 }
 
-// Rate is q.
+// Rate returns PerSecond.
 func (c Constant) Rate() float64 { return c.PerSecond }

@@ -14,9 +14,7 @@ func init() {
 		required:    []string{"rate"},
 		optional:    []string{"amplitude", "period_s"},
 		build: func(s ProcessSettings, p *setting.Problems) Process {
-			amplitude, period :=
-				*cmp.Or(s.Amplitude, new(0.5)),
-				*cmp.Or(s.PeriodS, new(86_400.0))
+			amplitude, period := *cmp.Or(s.Amplitude, new(0.5)), *cmp.Or(s.PeriodS, new(86_400.0))
 			invalid.CheckFraction(p, amplitude >= 0 && amplitude <= 1,
 				"amplitude", amplitude, "of the mean rate from 0 to 1")
 			p.Check(period >= 1, "period_s", period, "at least 1 second")

@@ -32,16 +32,13 @@ type Empirical struct {
 	cumWeights []float64 // entry i includes the weight of value i; nil for equal weights
 }
 
-// NewEmpirical returns a distribution over values, which it retains. Values and weights must be finite
-// and non-negative. Nil weights mean equal probabilities.
+// NewEmpirical returns a distribution over values, and retains that slice. Values and weights must be finite and
+// non-negative, and the weights must not all be 0. Nil weights mean equal probabilities.
 func NewEmpirical(values, weights []float64) (*Empirical, error) {
 	var problems setting.Problems
 	if len(values) == 0 {
-		problems.Add(invalid.Setting(
-			"values",
-			"an empty list",
-			usererr.Invalid(usererr.This, "", "a list of at least one number"),
-		))
+		problems.Add(invalid.Setting("values", "an empty list",
+			usererr.Invalid(usererr.This, "", "a list of at least one number")))
 	}
 	for i, v := range values {
 		problems.Check(notNegative(v), fmt.Sprintf("values.%d", i), v, wantNotNegative)
@@ -90,8 +87,7 @@ func (e *Empirical) Expected() float64 {
 			sum += v / float64(len(e.values))
 			continue
 		}
-		sum += float64(v * (e.cumWeights[i] - prevCumWeight) /
-			e.cumWeights[len(e.cumWeights)-1])
+		sum += float64(v * (e.cumWeights[i] - prevCumWeight) / e.cumWeights[len(e.cumWeights)-1])
 		prevCumWeight = e.cumWeights[i]
 	}
 	return sum

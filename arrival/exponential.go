@@ -24,5 +24,5 @@ type Exponential struct{ Mean float64 }
 // Draw implements [Distribution].
 func (e Exponential) Draw(r *Rand) float64 { return float64(e.Mean * r.Exponential()) }
 
-// Expected is m.
+// Expected returns Mean.
 func (e Exponential) Expected() float64 { return e.Mean }

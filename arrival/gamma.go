@@ -39,17 +39,16 @@ func newGamma(s ProcessSettings, p *setting.Problems) Process {
 	return g
 }
 
-// isUsableShape reports whether s is a usable gamma shape. Outside this range, gaps are all 0 or all
-// equal in double precision.
+// isUsableShape bounds the shape parameter s. Outside this range, gaps are all 0 or all equal in double precision.
 func isUsableShape(s float64) bool { return s >= 1e-6 && s <= 1e6 }
 
 // Gamma draws gamma-distributed gaps with a given mean rate and burstiness:
 //
 //	arrival n = arrival n−1 + Gamma(shape s, scale (1000/q)/s) ms    q = PerSecond, s = Smoothness, both above 0
 //
-// The coefficient of variation of the gaps (standard deviation over mean) is 1/√s: s = 1 is
-// [Poisson], below it arrivals come in clumps, above it they even out towards [Constant].
-// Gamma{PerSecond: 10, Smoothness: 100} yields, with one seed, 0 98.256 217.68 328.775.
+// The coefficient of variation of the gaps (standard deviation over mean) is 1/√s. With s = 1 the process is [Poisson].
+// A smaller s makes arrivals come in clumps, and a larger s evens them out towards [Constant]. Gamma{PerSecond: 10,
+// Smoothness: 100} yields, with one seed, 0 98.256 217.68 328.775.
 type Gamma struct{ PerSecond, Smoothness float64 }
 
 // Next implements [Process].
@@ -57,5 +56,5 @@ func (g Gamma) Next(_ int64, previousMs float64, r *Rand) float64 {
 	return previousMs + float64(1000/g.PerSecond/g.Smoothness*r.Gamma(g.Smoothness))
 }
 
-// Rate is q.
+// Rate returns PerSecond.
 func (g Gamma) Rate() float64 { return g.PerSecond }

@@ -15,7 +15,7 @@ func init() {
 	}
 }
 
-// Normal is the normal distribution. Negative draws are rounded to 1 token or a pause of 0.
+// Normal is the normal distribution. A draw may be negative, which [Tokens] turns into 1 and [Pause] into 0.
 //
 //	draw = m + σ·Z    m = Mean, σ = StdDev, at least 0; Z standard normal
 //
@@ -27,5 +27,5 @@ func (n Normal) Draw(r *Rand) float64 {
 	return n.Mean + float64(n.StdDev*r.Normal())
 }
 
-// Expected is m.
+// Expected returns Mean.
 func (n Normal) Expected() float64 { return n.Mean }

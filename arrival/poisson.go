@@ -24,5 +24,5 @@ func (p Poisson) Next(_ int64, previousMs float64, r *Rand) float64 {
 	return previousMs + float64(1000/p.PerSecond*r.Exponential())
 }
 
-// Rate is q.
+// Rate returns PerSecond.
 func (p Poisson) Rate() float64 { return p.PerSecond }

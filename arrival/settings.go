@@ -155,7 +155,7 @@ func (k policyKind[S, P]) hasParameter(key string) bool {
 	return slices.Contains(k.required, key) || slices.Contains(k.optional, key)
 }
 
-// kindsUsing returns the sorted names of the kinds that have a parameter.
+// kindsUsing returns the sorted names of the kinds that accept the parameter named key.
 func kindsUsing[S, P any](kinds map[string]policyKind[S, P], key string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool {
 		return !kinds[name].hasParameter(key)
@@ -166,14 +166,13 @@ const wantNotNegative = "a finite number of at least 0"
 
 func notNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
 
-// validateRate validates and returns the rate of a process.
 func validateRate(s ProcessSettings, p *setting.Problems) float64 {
 	p.Check(*s.Rate >= 1e-9 && *s.Rate <= 1e9, "rate", *s.Rate,
 		"a positive number of arrivals per second (1e-9 to 1e9)")
 	return *s.Rate
 }
 
-// clipToBounds applies min and max, if they are set.
+// clipToBounds validates the settings min and max, and wraps d in [Clipped] if either is set.
 func clipToBounds(d Distribution, s DistributionSettings, p *setting.Problems) Distribution {
 	if s.Min == nil && s.Max == nil {
 		return d
@@ -195,7 +194,7 @@ func clipToBounds(d Distribution, s DistributionSettings, p *setting.Problems) D
 	return c
 }
 
-// checkBounds rejects a max below the min. Both are finite.
+// checkBounds records a problem if the setting max (high) is below the setting min (low). Both must be finite.
 func checkBounds(p *setting.Problems, low, high float64) {
 	if high < low {
 		valid := usererr.Words("at least %v, the value of %s", low, usererr.Sibling("min"))

@@ -2,9 +2,8 @@ package arrival
 
 import "github.com/reprise-sim/reprise/internal/base/portablemath"
 
-// Softmax picks index i with a probability proportional to e^logits[i], given a uniform
-// number u in [0, 1). Logits are at most 0, and one is 0; they are overwritten. The
-// result is the same on every architecture.
+// Softmax picks index i with a probability proportional to e^logits[i], given a uniform number u in [0, 1). The largest
+// logit must be 0. Softmax overwrites logits. The result is the same on every architecture.
 func Softmax(logits []float64, u float64) int {
 	sum := 0.0
 	for i, x := range logits {

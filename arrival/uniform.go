@@ -36,17 +36,11 @@ func newUniform(s DistributionSettings, p *setting.Problems) Distribution {
 	}
 
 	if high > math.MaxInt32 {
-		tooLarge := usererr.Invalid(
-			usererr.Words("the upper bound of %s uniform", usererr.This),
-			high,
-			"at most 2,147,483,647",
-		)
+		tooLarge := usererr.Invalid(usererr.Words("the upper bound of %s uniform", usererr.This),
+			high, "at most 2,147,483,647")
 		p.Add(invalid.Setting("distribution", s.Distribution, tooLarge))
 	}
-	return Uniform{
-		Min: int32(math.Round(low)),
-		Max: int32(math.Round(min(high, math.MaxInt32))),
-	}
+	return Uniform{Min: int32(math.Round(low)), Max: int32(math.Round(min(high, math.MaxInt32)))}
 }
 
 // Uniform draws integers uniformly from Min to Max inclusive:

@@ -15,7 +15,8 @@ import (
 
 const (
 	maxCPURatio = 1.15
-	// A workload above suspectRatio gets furtherRounds before it is judged, and finalRounds before it fails.
+	// A workload whose ratio exceeds suspectRatio runs furtherRounds more rounds. If its ratio then exceeds
+	// maxCPURatio, it runs finalRounds more before it can fail.
 	suspectRatio  = 1.10
 	furtherRounds = 8
 	finalRounds   = 16
@@ -75,7 +76,7 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 	return errors.Join(o.writeJSON("commits.json", allComparisons), checkRegressions(allComparisons))
 }
 
-// currentBuild stands for the build under test.
+// currentBuild is the version name of the build under test.
 const currentBuild = ""
 
 // timeInRounds times a workload in rounds, each of which runs the current build and the earlier versions.
@@ -120,7 +121,7 @@ func timeInRounds(
 	return comparisons, nil
 }
 
-// isUsageError reports whether the program took its input for bad, as it does with a flag that it lacks.
+// isUsageError reports whether the program exited with the status for bad input, as it does for an unknown flag.
 func isUsageError(err error) bool {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	return exited && exit.ExitCode() == 2

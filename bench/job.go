@@ -23,7 +23,7 @@ const (
 	baselineSuffix = "-baseline"
 )
 
-// job is a workload and the program that runs it: a build of reprise, or a peer.
+// job is a workload and the program that runs it: a build of reprise, or another simulator, which is called a peer.
 type job struct {
 	workload
 	program           string
@@ -59,10 +59,7 @@ func (j *job) run(trace, out string) (runResult, error) {
 		return j.timeProcess(slices.Concat([]string{j.program}, expand(j.command)), out, false)
 	case j.command != nil:
 		return j.timeProcess(
-			slices.Concat([]string{j.program}, expand(j.command), []string{"--quiet", "--json"}),
-			out,
-			false,
-		)
+			slices.Concat([]string{j.program}, expand(j.command), []string{"--quiet", "--json"}), out, false)
 	case j.maxInstances == 0:
 		return j.runReprise(trace, out, append([]string{"simulate"}, j.flags...)...)
 	case j.oneByOne:
@@ -88,18 +85,15 @@ func (j *job) runEachSize(trace, out string) (sum runResult, err error) {
 }
 
 func (j *job) runReprise(trace, out string, command ...string) (runResult, error) {
-	args := slices.Concat(
-		[]string{j.program},
-		command,
-		[]string{"--quiet", "--out", out, "--trace", trace},
-	)
+	args := slices.Concat([]string{j.program}, command, []string{"--quiet", "--out", out, "--trace", trace})
 	for _, s := range j.settings {
 		args = append(args, "--set", s)
 	}
 	return j.timeProcess(args, out, true)
 }
 
-// timeProcess times one command in a fresh process.
+// timeProcess deletes the folder out and times one command. With hasSummary, it also checks the summary that the
+// command writes there.
 func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult, error) {
 	if err := os.RemoveAll(out); err != nil {
 		return runResult{}, err
@@ -114,8 +108,8 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 	err := cmd.Run()
 	wall := time.Since(started)
 
-	// It is no failure if the watcher has killed the process, or if a search that may find no fleet says so with status
-	// 3.
+	// Two errors are expected: the watcher has killed the process, or a search that is allowed to find no fleet has
+	// exited with status 3.
 	isAnswer := output.hasStopped || (j.mayFindNone && cmd.ProcessState.ExitCode() == 3)
 	if err != nil && !isAnswer {
 		return runResult{}, fmt.Errorf("%w: %s", err, output.text)
@@ -132,7 +126,8 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 	return r, nil
 }
 
-// outputWatcher collects the output of a job's process. If the job stops at its answer, it kills the process there.
+// outputWatcher collects the output of a job's process. With stopsAtAnswer, it kills the process as soon as the answer
+// is printed.
 type outputWatcher struct {
 	job        *job
 	cmd        *exec.Cmd

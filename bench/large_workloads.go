@@ -32,8 +32,11 @@ func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
 			replayArgs: []string{"8", "{out}", "1", eagleRates},
 			want:       summaryMetrics{3538823.546516999, 322.21800659686625, 0.07623043422232176},
 		},
-		{name: "chat-ranks", settings: poolSettings(referenceRules, 1, ranks), replayArgs: []string{"1", "{out}", "8"},
-			want: summaryMetrics{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
+		{
+			name:       "chat-ranks",
+			settings:   poolSettings(referenceRules, 1, ranks),
+			replayArgs: []string{"1", "{out}", "8"},
+			want:       summaryMetrics{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
 		{
 			name:       "chat-ranks-drafts",
 			settings:   poolSettings(referenceRules, 1, ranks, mtp),
@@ -71,7 +74,8 @@ const llama70Flags = "--gpu h200-sxm --model llama-3.1-70b "
 
 // wekaFiles returns Weka's traces of coding agents, if REPRISE_TRACES has them.
 func wekaFiles() []string {
-	files, _ := filepath.Glob(filepath.Join(externaldata.Folder(externaldata.TracesVariable), "weka-agentic", "*.json")) // the pattern is valid
+	// Glob fails only for an invalid pattern.
+	files, _ := filepath.Glob(filepath.Join(externaldata.Folder(externaldata.TracesVariable), "weka-agentic", "*.json"))
 	return files
 }
 
@@ -120,7 +124,8 @@ func largeWorkloads(chat traceSource) (list []workload) {
 	return list
 }
 
-// searchWorkloads are questions to `reprise recommend`. They name their axes, so that every build has the same space.
+// searchWorkloads are questions to `reprise recommend`. They give --vary explicitly, so that every build searches the
+// same space.
 func searchWorkloads(chat traceSource) []workload {
 	ask := commandArgs("recommend {trace} --limit 3000 --slo ttft<=10s,tpot<=100ms --attain 95%")
 	return []workload{
@@ -139,7 +144,8 @@ func searchWorkloads(chat traceSource) []workload {
 	}
 }
 
-// defaultSearches are timed as a user sees them, with their first screen. Like [agentSizing], they have two jobs.
+// defaultSearches are timed as a user runs them, with text output instead of JSON. Like [agentSizing], they use --jobs
+// 2.
 func defaultSearches() (list []workload) {
 	for _, q := range []struct {
 		name, flags string
@@ -169,7 +175,8 @@ func defaultSearches() (list []workload) {
 	return list
 }
 
-// agentSizing is a default search for 50 coding agents. It has two jobs on any machine, since more would add guessed trials.
+// agentSizing is a default search for 50 coding agents. It uses --jobs 2 on any machine, since more workers would add
+// speculative trials.
 func agentSizing() []workload {
 	agentFiles := wekaFiles()
 	if len(agentFiles) == 0 {

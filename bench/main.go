@@ -49,7 +49,6 @@ func main() {
 	}
 }
 
-// bench runs the chosen workloads and reports them.
 func (o *options) bench() error {
 	jobs, err := o.selectJobs()
 	if err != nil {
@@ -83,7 +82,7 @@ func (o *options) writeJSON(name string, results any) error {
 	return os.WriteFile(filepath.Join(o.outDir, name), append(text, '\n'), 0o644)
 }
 
-// selectJobs returns the jobs that match, and those that they are compared with.
+// selectJobs returns the jobs whose names match -only, and the jobs that they are compared with.
 func (o *options) selectJobs() ([]job, error) {
 	only, err := regexp.Compile(o.only)
 	if err != nil {
@@ -110,7 +109,7 @@ func (o *options) selectJobs() ([]job, error) {
 		}
 
 		if o.before != "" {
-			jobs[len(jobs)-1].relativeTo = "" // it is compared with itself
+			jobs[len(jobs)-1].relativeTo = "" // it is compared with the same workload on the earlier builds
 			continue
 		}
 

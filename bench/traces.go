@@ -22,7 +22,8 @@ type traceSource struct {
 	write       func(w io.Writer, program string) error
 }
 
-// ensureFile returns the trace's file in dir, which it writes if necessary. The zero value has none.
+// ensureFile returns the path of the trace in dir, and writes the file if it is missing. For the zero traceSource it
+// returns "".
 func (s *traceSource) ensureFile(program, dir string) (string, error) {
 	if s.write == nil {
 		return "", nil
@@ -51,12 +52,13 @@ func (s *traceSource) ensureFile(program, dir string) (string, error) {
 
 const mooncakeTrace = "bench/testdata/conversation_trace.jsonl.gz" // below REPRISE_DATA
 
-// hourOfChat returns Mooncake's conversation trace, or without REPRISE_DATA a similar one.
+// hourOfChat returns Mooncake's conversation trace and its expected results. Without REPRISE_DATA, it returns a similar
+// generated trace and no expected results.
 func hourOfChat() (traceSource, summaryMetrics) {
 	dir := externaldata.Folder(externaldata.DataVariable)
 	if dir == "" {
-		return generatedTrace("long-prompts.jsonl", 12_000, "--spec",
-			filepath.Join("examples", "long-prompts.yaml"), "--to", "mooncake"), summaryMetrics{}
+		return generatedTrace("long-prompts.jsonl", 12_000,
+			"--spec", filepath.Join("examples", "long-prompts.yaml"), "--to", "mooncake"), summaryMetrics{}
 	}
 	return traceSource{"conversation_trace.jsonl", 12_031, func(w io.Writer, _ string) error {
 		f, err := os.Open(filepath.Join(dir, mooncakeTrace))

@@ -17,7 +17,7 @@ type workload struct {
 	flags        []string // arguments of `reprise simulate`
 	want         summaryMetrics
 	relativeTo   string // another workload or a peer; CPU time is also given as a ratio to it
-	runsOnPeers  bool   // other programs run it too; it must be of poolSettings(referenceRules, 8)
+	runsOnPeers  bool   // peers run it too; needs the settings poolSettings(referenceRules, 8)
 	maxInstances int    // if above 0, `reprise fleet` tries 1 to maxInstances instances
 	numUsers     int    // if above 0, so many users repeat the trace
 	scale        int64  // if above 0, the settings multiply the requests by it
@@ -30,15 +30,16 @@ type workload struct {
 	command []string
 	// mayFindNone accepts a search in which no fleet meets the SLO.
 	mayFindNone bool
-	// printsScreen has the command print its first screen instead of JSON. stopsAtAnswer also ends it once it names its
-	// answer.
+	// printsScreen makes the command print its normal text instead of JSON. stopsAtAnswer kills the command as soon as
+	// it has printed its answer.
 	printsScreen, stopsAtAnswer bool
 }
 
-// summaryMetrics are AISimulate's results, which show that the work is the same. 0 is not checked.
+// summaryMetrics are the results that a run must share with AISimulate, to show that both did the same work. An
+// expected value of 0 is not checked.
 type summaryMetrics struct{ durationMs, meanTTFTMs, prefixReuse float64 }
 
-// matches allows for another order of summation.
+// matches reports whether got has the expected values. The tolerance allows for another order of summation.
 func (m summaryMetrics) matches(got summaryMetrics) bool {
 	near := func(want, got float64) bool { return want == 0 || math.Abs(got-want) <= 1e-12*want }
 	sameDuration := m.durationMs == 0 || got.durationMs == m.durationMs
@@ -98,10 +99,19 @@ func allWorkloads() []workload {
 		{name: "chat", trace: chat, settings: poolSettings(referenceRules, 8), want: chatMetrics, runsOnPeers: true},
 		{name: "uniform-10k", trace: uniformTrace(10_000, 512, 512, 5), settings: poolSettings(referenceRules, 8),
 			want: summaryMetrics{70660.53450800032, 6561.707295156094, 0}, runsOnPeers: true},
-	}, nvidiaWorkloads(chat, chatMetrics != summaryMetrics{}), deploymentWorkloads(chat),
-		largeWorkloads(chat), searchWorkloads(chat), defaultSearches(),
-		agentSizing(), hybridWorkloads(chat), growthWorkloads(), depthWorkloads(),
-		scaleWorkloads(chat), populationWorkloads(), longOutputWorkloads())
+	},
+		nvidiaWorkloads(chat, chatMetrics != summaryMetrics{}),
+		deploymentWorkloads(chat),
+		largeWorkloads(chat),
+		searchWorkloads(chat),
+		defaultSearches(),
+		agentSizing(),
+		hybridWorkloads(chat),
+		growthWorkloads(),
+		depthWorkloads(),
+		scaleWorkloads(chat),
+		populationWorkloads(),
+		longOutputWorkloads())
 }
 
 // deploymentWorkloads are what users simulate: named GPUs and models behind real routers.
@@ -203,7 +213,7 @@ func hybridWorkloads(chat traceSource) (list []workload) {
 	return list
 }
 
-// growthWorkloads shows how cost follows the size of the work.
+// growthWorkloads show how CPU time grows with the numbers of requests, output tokens, instances and faults.
 func growthWorkloads() []workload {
 	short, large := uniformTrace(10_000, 512, 512, 5), uniformTrace(100_000, 512, 512, 0.625)
 	few := uniformTrace(20_000, 2000, 40, 5)
@@ -313,7 +323,7 @@ func growthWorkloads() []workload {
 	}
 }
 
-// scaleWorkloads shows how cost follows the number of users, on a fleet that grows with them.
+// scaleWorkloads show how CPU time grows when the traffic and the fleet are multiplied by the same factor.
 func scaleWorkloads(chat traceSource) []workload {
 	scaledBy := func(factor int) []string {
 		return llama("arrival.scale="+strconv.Itoa(factor), "cluster.num_instances="+strconv.Itoa(8*factor))
@@ -324,12 +334,16 @@ func scaleWorkloads(chat traceSource) []workload {
 	}
 }
 
-// populationWorkloads show how cost follows the users and the time. Each instance has 25 users.
+// populationWorkloads show how CPU time grows with the number of users and the simulated time. Each instance has 25
+// users.
 func populationWorkloads() []workload {
 	newWorkload := func(name string, users, windowS int, relativeTo string, more ...string) workload {
-		settings := llama("arrival.users="+strconv.Itoa(users),
-			"cluster.num_instances="+strconv.Itoa(users/25), "metrics.window_s="+strconv.Itoa(windowS),
-			"cluster.router.mode=session_affinity", noLog)
+		settings := llama(
+			"arrival.users="+strconv.Itoa(users),
+			"cluster.num_instances="+strconv.Itoa(users/25),
+			"metrics.window_s="+strconv.Itoa(windowS),
+			"cluster.router.mode=session_affinity",
+			noLog)
 		return workload{
 			name:       name,
 			trace:      agentTrace(),
@@ -366,7 +380,7 @@ func longOutputWorkloads() []workload {
 	}
 }
 
-// depthWorkloads shows how cost follows the length of a queue and the turns of a session.
+// depthWorkloads show how CPU time grows with the length of a queue and the turns of a session.
 func depthWorkloads() (list []workload) {
 	// A variant is a name, followed by its settings.
 	for _, variant := range [][]string{

@@ -49,11 +49,11 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 	return in.err
 }
 
-// instantRounds is the latest instant of a pool that had several rounds. A round is one turn of Settle, arrivals and
+// instantRounds records a pool's latest instant that had several rounds. A round is one turn of Settle, arrivals and
 // Start. An instant has another round if a turn causes more events at the same time, such as a pass of zero length.
 type instantRounds struct {
 	atMs     float64
-	numExtra int // counts all rounds but the first of an instant
+	numExtra int // rounds in the whole run so far, not counting the first round of each instant
 }
 
 // roundCursor says how many of its pool's rounds an instance has caught up with.
@@ -62,7 +62,7 @@ type roundCursor struct {
 	numSeen    int
 }
 
-// moveToLatest reports whether the pool has begun another round since the last call.
+// moveToLatest marks all rounds of the pool as seen. It returns true if the cursor was behind.
 func (c *roundCursor) moveToLatest() bool {
 	if c.poolRounds == nil || c.numSeen == c.poolRounds.numExtra {
 		return false
@@ -185,7 +185,8 @@ func (in *Instance) nextEventMs() (ms float64, passEnds bool) {
 func (in *Instance) completePasses(n int) {
 	t := &in.timeline
 
-	// If a request has arrived during the pass, keep the prefill cadence of the data-parallel ranks going.
+	// A request that has arrived during the pass is still in the inbox. Announce it, so that the data-parallel ranks do
+	// not count as idle and keep their prefill cadence.
 	if g, ok := in.engine.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs {
 		g.Expect()
 	}
@@ -196,8 +197,9 @@ func (in *Instance) completePasses(n int) {
 	in.applyEffects(t.nowMs)
 }
 
-// runScheduler schedules passes now until the timeline is full, as vLLM's EngineCore.step_with_batch_queue fills its
-// batch queue. If only decode passes follow, it commits them as a stretch, which moves the clock toward untilMs.
+// runScheduler schedules passes now until the timeline is full or the engine produces no pass, as vLLM's
+// EngineCore.step_with_batch_queue fills its batch queue. If only decode passes follow, it commits them as a stretch,
+// which moves the clock toward untilMs.
 func (in *Instance) runScheduler(untilMs float64) {
 	timeline := &in.timeline
 	timeline.schedulerDue = false
@@ -272,9 +274,9 @@ func (in *Instance) fail(err error) {
 	in.err = fmt.Errorf("bucket %d, %sinstance %d at %v ms: %w", in.bucketID, pool, in.id, in.timeline.nowMs, err)
 }
 
-// Routers and cache indexes keep what they have read of an instance. The next three methods say until when such a
-// reading stays valid, unless the instance is changed from outside. Each method tolerates more change than the one
-// before it, so its time is no earlier.
+// Routers and cache indexes cache the state that they have read from an instance. The next three methods return when
+// such a reading expires, provided that the instance is not changed from outside. Each method tolerates more change
+// than the one before it, so the time that it returns is no earlier.
 
 // unchangedUntilMs returns the earliest time at which anything may change.
 func (in *Instance) unchangedUntilMs() float64 {
@@ -285,8 +287,8 @@ func (in *Instance) unchangedUntilMs() float64 {
 	return eventMs
 }
 
-// sameBlocksUntilMs returns until when the instance's requests and KV blocks stay as they are. While it only decodes,
-// that is until it schedules the first planned pass in which a request needs another block.
+// sameBlocksUntilMs returns the earliest time at which the instance's requests or KV blocks may change. For an instance
+// that only decodes, this is when it schedules the first planned pass in which a request needs another block.
 func (in *Instance) sameBlocksUntilMs() float64 {
 	r, ok := in.engine.(engine.Blockwise)
 	if ok && r.PassesWithinBlocks(1) > 0 && in.onlyDecodes() {
@@ -295,7 +297,7 @@ func (in *Instance) sameBlocksUntilMs() float64 {
 	return in.unchangedUntilMs()
 }
 
-// sameBatchUntilMs returns until when nothing changes but that decoding requests take more blocks.
+// sameBatchUntilMs is like sameBlocksUntilMs, but ignores the blocks that decoding requests allocate.
 func (in *Instance) sameBatchUntilMs() float64 {
 	if in.onlyDecodes() {
 		return in.plan.nextDecisionMs(&in.timeline)
@@ -303,8 +305,9 @@ func (in *Instance) sameBatchUntilMs() float64 {
 	return in.unchangedUntilMs()
 }
 
-// onlyDecodes reports whether all passes in flight and those of a plan decode the same requests, and free no block. The
-// timeline must be full, because the plan's times assume that pass i + maxInFlight is scheduled when pass i ends.
+// onlyDecodes reports whether the passes in flight and the planned passes all decode the same requests, and free no
+// block. It may make a plan to find out. The result is false unless the timeline is full, because the plan's times
+// assume that pass i + maxInFlight is scheduled when pass i ends.
 func (in *Instance) onlyDecodes() bool {
 	t := &in.timeline
 	if t.schedulerDue || !t.full() || in.freesInStretch { // freesInStretch: a model with sliding windows or Mamba states

@@ -8,16 +8,18 @@ import (
 // dpBarrier predicts the step times of an instance with several data-parallel ranks. The ranks run each step together,
 // so the barrier also sums up how long they wait for the slowest one.
 type dpBarrier struct {
-	waitMs        float64            // total over all ranks and scheduled steps
-	plannedWaitMs []float64          // the wait of each planned step
-	passes        []latency.Pass     // this and the following fields are buffers
-	unpaddedPass  latency.Pass       // a rank's work without its padding
-	rankCosts     []latency.Duration // pass time of each rank alone
-	rankMs        [maxPlannedPasses]float64
-	stepWaitMs    [maxPlannedPasses]float64
+	waitMs        float64   // total over all ranks and scheduled steps
+	plannedWaitMs []float64 // the wait of each planned step
+
+	// The remaining fields are reusable buffers.
+	passes       []latency.Pass
+	unpaddedPass latency.Pass       // a rank's work without its padding
+	rankCosts    []latency.Duration // pass time of each rank alone
+	rankMs       [maxPlannedPasses]float64
+	stepWaitMs   [maxPlannedPasses]float64
 }
 
-// rankPasses lists the work of all ranks.
+// rankPasses lists the work of all ranks. The result is valid until the next call.
 func (b *dpBarrier) rankPasses(first *latency.Pass, peers []latency.Pass) []latency.Pass {
 	b.passes = append(append(b.passes[:0], *first), peers...)
 	return b.passes
@@ -61,7 +63,7 @@ func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []flo
 	clear(dst)
 	clear(sumsMs)
 
-	// Time each rank alone. For each step, dst gets the longest of the ranks' times, and sums gets their total.
+	// Time each rank alone. For each step, dst gets the longest of the ranks' times, and sumsMs gets their total.
 	for r := range ranks {
 		if ranks[r].Idle() {
 			continue
@@ -96,8 +98,8 @@ func (b *dpBarrier) predictStretch(m latency.Model, s *engine.Stretch, dst []flo
 // waitMs returns the total time that the ranks wait in a step of stepMs. slowestMs is the longest of the times that
 // each rank would take alone, and sumMs is their sum. Each rank waits for the difference to the slowest.
 //
-// A rank's time alone counts the expert layers as if all ranks had its work. The real step can thus be shorter than
-// the slowest rank alone, and the wait then shrinks in proportion.
+// When a rank is timed alone, the expert layers are timed as if every rank had the same work as that rank. The real
+// step can thus be shorter than the slowest rank alone, and the wait then shrinks in proportion.
 func waitMs(ranks int, slowestMs, sumMs, stepMs float64) float64 {
 	ms := max(0, float64(float64(ranks)*slowestMs)-sumMs)
 	if stepMs < slowestMs {
@@ -106,7 +108,7 @@ func waitMs(ranks int, slowestMs, sumMs, stepMs float64) float64 {
 	return ms
 }
 
-// commitWaits counts the waits of the first n planned steps.
+// commitWaits adds the waits of the first n planned steps to the total.
 func (b *dpBarrier) commitWaits(n int) {
 	for _, ms := range b.plannedWaitMs[:n] {
 		b.waitMs += ms

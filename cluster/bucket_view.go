@@ -64,7 +64,6 @@ func (v *bucketView) sumLoads() {
 	}
 }
 
-// addPool adds the instances of a pool.
 func (v *bucketView) addPool(c *Cluster) {
 	c.view.nowMs = v.bucket.view.nowMs
 	v.counts.Instances += int32(len(c.readyTargets) / c.dpSize)
@@ -80,14 +79,14 @@ func (v *bucketView) addPool(c *Cluster) {
 	v.prefillTokens += int64(totals.sum.PrefillTokens)
 }
 
-// drainMs estimates how long a bucket needs for so many prefill tokens, if its ready ranks share them equally.
+// drainMs estimates how long a bucket needs to prefill the given tokens, if its ready ranks share them equally.
 func (b *bucket) drainMs(tokens int64) (float64, bool) {
 	n := int64(max(len(b.readyTargets), 1))
 	return b.view.predictPrefillMs((tokens + n - 1) / n)
 }
 
 // delayedView is a bucket as it was delayMs ago, for a global router with view_delay_ms. The counts are saved after
-// each instant, and a copy of the meta store gets the real one's changes with the same delay.
+// each instant, and a copy of the meta store receives the meta store's changes with the same delay.
 type delayedView struct {
 	bucket         *bucket
 	delayMs        float64
@@ -122,7 +121,7 @@ func newDelayedView(b *bucket, delayMs float64) *delayedView {
 	return view
 }
 
-// queueChange queues a change of the meta store. Lagging instances report late, so the change is inserted by its time.
+// queueChange inserts a change of the meta store in time order, because lagging instances report their changes late.
 func (d *delayedView) queueChange(c kvcache.Change) {
 	index := len(d.pendingChanges)
 	for index > 0 && d.pendingChanges[index-1].AtMs > c.AtMs {
@@ -131,7 +130,7 @@ func (d *delayedView) queueChange(c kvcache.Change) {
 	d.pendingChanges = slices.Insert(d.pendingChanges, index, c)
 }
 
-// saveState saves the state at the end of an instant.
+// saveState appends a snapshot of the bucket to the history. It is called at the end of each round.
 func (d *delayedView) saveState(nowMs float64) {
 	v := &d.bucket.currentView
 	d.bucket.view.nowMs = nowMs
@@ -207,7 +206,9 @@ func (d *delayedView) Predicted() int32 {
 
 	v := &d.bucket.view
 	d.prefixByTarget = slices.Grow(d.prefixByTarget[:0], v.Len())[:v.Len()]
-	poolPrefix := d.metaStore.Prefix(d.prefixByTarget, v.blockHashes(), v.maxHitBlocks(), d.atMs) // the blocks may be on different instances
+
+	// The blocks of poolPrefix may be spread over several instances.
+	poolPrefix := d.metaStore.Prefix(d.prefixByTarget, v.blockHashes(), v.maxHitBlocks(), d.atMs)
 	d.longestPrefix = poolPrefix
 	if !d.bucket.tiers.Remote { // without fetches between instances, one of them must hold the whole prefix
 		d.longestPrefix = slices.Max(d.prefixByTarget)

@@ -122,7 +122,7 @@ func (b *Buckets) routesStatelessly() bool {
 	return b.router.Needs() == 0 && b.writeDecision == nil && b.viewDelayMs == 0
 }
 
-// Relax implements [Service]. Delayed views are taken at every instant.
+// Relax implements [Service]. With a view delay no instance may lag, because the views are saved at every instant.
 func (b *Buckets) Relax(on bool) {
 	for _, bucket := range b.buckets {
 		bucket.service.Relax(on && b.viewDelayMs == 0)
@@ -179,7 +179,7 @@ func (b *Buckets) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 	return b.placeIn(b.buckets[choice.Bucket], home, r, e, nowMs)
 }
 
-// placeIn places a request in its chosen bucket. home is the bucket whose range holds its length, or −1.
+// placeIn places a request in its chosen bucket. home is the bucket whose range includes the prompt's length, or −1.
 func (b *Buckets) placeIn(bucket *bucket, home int32, r *routing.Request, e *engine.Request, nowMs float64) error {
 	row := b.ledger.Row(e.Row)
 	row.Bucket = bucket.ID
@@ -243,7 +243,7 @@ func (b *Buckets) bestPrefix() int32 {
 	return best
 }
 
-// reject rejects a request that no bucket accepts.
+// reject ends a request that no bucket accepts. The next Settle reports the end.
 func (b *Buckets) reject(row int32, reason string, nowMs float64) {
 	b.ledger.Row(row).End(metrics.Rejected, reason, nowMs, nil, nil, false)
 	b.rejections = append(b.rejections, Ended{Row: row, Status: metrics.Rejected, AtMs: nowMs})

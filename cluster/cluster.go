@@ -42,9 +42,9 @@ type Service interface {
 // Cluster is a pool of identical instances behind one placement. A bucket holds one pool or a
 // [Pair].
 //
-// It owns the instances and the requests that have not reached one yet. It caches each instance's next event and loads,
-// so that an event costs time only for the instances that it concerns. Whoever changes an instance must therefore call
-// markChanged. An instance's id is never reused.
+// A cluster owns its instances and the requests that have not reached one yet. It caches each instance's next event and
+// loads, so that an event costs CPU time only for the instances that it concerns. Code that changes an instance must
+// therefore call markChanged. An instance's id is never reused.
 type Cluster struct {
 	instances      []*Instance // by id; nil after removal
 	liveInstances  []*Instance // the non-nil instances
@@ -81,7 +81,7 @@ type Cluster struct {
 	inTransit        transitQueue
 	placesAhead      bool            // requests are placed before the instances reach their time; see [PlaceAhead]
 	front            *latency.Front  // the front end (HTTP, tokenizing), if its time varies by request
-	frontMs          float64         // otherwise, its fixed time
+	frontMs          float64         // the front end's fixed time, if front is nil
 	images           *latency.Images // nil: images count as text
 	defaultPriority  *int32
 	ledger           *metrics.Ledger
@@ -111,13 +111,13 @@ type Setup struct {
 	Transfers func(*Transfer)
 	// Environment is for a [routing.Prepared] placement; see [Environment].
 	Environment routing.Environment
-	// Router describes the placement in the log. If nil, [ServiceSetup] does.
+	// Router supplies the placement's mode and load weight for the routing log. If nil, they come from [ServiceSetup].
 	Router *routing.Settings
 	// Front, if set, replaces FrontMs by a per-request time.
 	Front *latency.Front
 	// Images gives the host time of images. If nil, they take none.
 	Images *latency.Images
-	// DefaultPriority, if set, is given to the requests that have none.
+	// DefaultPriority, if set, is given to the requests that have no priority.
 	DefaultPriority *int32
 }
 
@@ -182,10 +182,7 @@ func NewBucket(instances []*Instance, setup Setup) (*Cluster, error) {
 		instances[i].placementNeeds = placement.Needs()
 		instances[i].lifecycle.isRegistered = true
 		placement.Topology(
-			routing.Change{State: routing.Ready, Worker: int32(i), Targets: instances[i].targets()},
-			0,
-			nil,
-		)
+			routing.Change{State: routing.Ready, Worker: int32(i), Targets: instances[i].targets()}, 0, nil)
 	}
 	placement.Settled(0, nil)
 	return c, nil
@@ -209,9 +206,7 @@ func (c *Cluster) Kept() int { return len(c.queuedByRow) + len(c.parkedRequests)
 
 // checkChoice returns an error if the chosen target does not exist or is not ready.
 func (c *Cluster) checkChoice(choice routing.Choice) error {
-	if choice.Target >= 0 &&
-		int(choice.Target) < c.view.Len() &&
-		c.isReady(int(choice.Target)/c.dpSize) {
+	if choice.Target >= 0 && int(choice.Target) < c.view.Len() && c.isReady(int(choice.Target)/c.dpSize) {
 		return nil
 	}
 	return fmt.Errorf("request row %d: the placement of bucket %d chose target %d of %d",
@@ -254,16 +249,14 @@ func (c *Cluster) submit(choice routing.Choice, routingReq *routing.Request, eng
 
 	frontMs := c.frontMs
 	if c.front != nil {
-		frontMs = c.front.For(engineReq.Tokenized).At(
-			engineReq.Row,
-			in.inbound.burst.addPrompt(engineReq.InputTokens, nowMs),
-		)
+		frontMs = c.front.For(engineReq.Tokenized).
+			At(engineReq.Row, in.inbound.burst.addPrompt(engineReq.InputTokens, nowMs))
 	}
 	delayMs := choice.DelayMs + frontMs + c.preprocessImages(in, engineReq, nowMs+choice.DelayMs)
 
 	prefetches := c.tiers.beginPrefetch(in, routingReq, engineReq, delayMs, nowMs)
 	if prefetches || delayMs > 0 {
-		if !prefetches { // otherwise the end of the prefetch sends it on
+		if !prefetches { // otherwise finishPrefetch queues the request
 			c.inTransit.push(delayedRequest{dueMs: nowMs + delayMs, instance: id, request: *engineReq})
 		}
 		in.recordAssignment(engineReq)
@@ -319,15 +312,14 @@ func (c *Cluster) invalidateIndexes(i int) {
 	}
 }
 
-// refreshVisitTimes brings the next events of all instances up to date.
 func (c *Cluster) refreshVisitTimes() {
 	for i := c.staleVisitTimes.firstFrom(0); i >= 0; i = c.staleVisitTimes.firstFrom(i + 1) {
 		c.visitTimeMs(i)
 	}
 }
 
-// visitTimeMs returns when instance i needs its next visit, from the cache unless that is stale. An instance that was
-// removed or may lag needs no visit.
+// visitTimeMs returns when instance i needs its next visit, and recomputes the cached time if it is stale. The result
+// is +Inf for a removed instance, and for an instance of a relaxed pool that can safely lag.
 func (c *Cluster) visitTimeMs(i int) (ms float64) {
 	if !c.staleVisitTimes.has(i) {
 		return c.visitTimes.at(i)

@@ -16,8 +16,7 @@ import (
 // recordLoss records in a request's row that the request is on a dead instance.
 func (in *Instance) recordLoss(rowID int32, willRetry bool, nowMs float64) {
 	row := in.ledger.Row(rowID)
-	row.Lose(in.id, nowMs, willRetry, &in.timeline.passLog,
-		in.wantedGaps(), in.ledger.KeepTokens)
+	row.Lose(in.id, nowMs, willRetry, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)
 	if in.partsMeter != nil {
 		in.partsMeter.undoPreemption(rowID, &row.Parts, nowMs)
 		row.LoseParts(in.partsMeter.mark(nowMs))
@@ -64,7 +63,7 @@ func (in *Instance) takeOver(dead *Instance, nowMs float64) {
 	in.tokenGaps = dead.tokenGaps
 	in.sampleMeter = dead.sampleMeter
 	in.scalingMeter = dead.scalingMeter
-	in.predictor.barrier = dead.predictor.barrier // it sums the ranks' waits
+	in.predictor.barrier = dead.predictor.barrier // holds the total of the ranks' waits
 	in.reporter.observer = dead.reporter.observer
 
 	in.inbound.inbox.entries = dead.inbound.inbox.entries[:0]
@@ -118,7 +117,8 @@ func (p *managedPool) deregister(in *Instance) {
 		case !lostCopy.willRetry: // the fault's on_crash is "fail"
 			in.endRequest(lostCopy.row, metrics.Failed, metrics.InstanceLost, f.nowMs)
 		default:
-			in.queueNotice(routing.Ends, engine.Finished, lostCopy.row) // the placement must take the request off this instance
+			// The placement must take the request off this instance.
+			in.queueNotice(routing.Ends, engine.Finished, lostCopy.row)
 			f.recordError(p.deliverNotices(int(in.id), f.nowMs))
 			f.recordError(p.retry(lostCopy.routedRequest, row))
 		}
@@ -171,8 +171,8 @@ func (r *routedRequest) moveOutputToPrompt(n int32) {
 	request.MaxTokens = request.MaxTokens - n
 	request.ClientLimit = max(request.ClientLimit-n, 0)
 
-	// request.Accepted lists the recorded tokens of each step of speculative decoding. Drop the steps that have
-	// produced the n tokens, and shorten the step in which they end.
+	// request.Accepted lists how many tokens each recorded step of speculative decoding has produced. Drop the steps
+	// that have produced the n tokens, and shorten the step in which those tokens end.
 	for ; len(request.Accepted) > 0 && request.Accepted[0] <= n; request.Accepted = request.Accepted[1:] {
 		n -= request.Accepted[0]
 	}
@@ -184,7 +184,7 @@ func (r *routedRequest) moveOutputToPrompt(n int32) {
 	r.routingRequest.InputTokens = request.InputTokens
 }
 
-// lacksInstance reports whether requests wait for an instance to be ready, or on a dead one.
+// lacksInstance reports whether requests wait because no instance is ready, or were sent to a dead instance.
 func (p *managedPool) lacksInstance() bool {
 	if len(p.readyTargets) == 0 && p.Kept() > 0 {
 		return true

@@ -8,13 +8,13 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// A router declares what it reads ([routing.Needs]). Cached prefixes are tracked only if it needs them, and a router
-// without needs is called ahead of time. But a routing log or a cache tier also turns tracking on and calls ahead of
-// time off. An undeclared read would thus be right in some runs and wrong in others, so these views reject it in all
-// runs.
+// A router declares what it reads ([routing.Needs]). Normally, cached prefixes are tracked only if the router needs
+// them, and a router without needs is called ahead of time. But in a run with a routing log or a cache tier, prefixes
+// are tracked anyway and the router is called on time. An undeclared read would thus be right in some runs and wrong in
+// others, so the views in this file reject it in all runs.
 
-// recordUndeclaredRead records that the router has called a method without declaring its need, unless *err is already
-// set.
+// recordUndeclaredRead sets *err, unless it is already set. need names the flag of [routing.Needs] that the router
+// should have declared before it called the method.
 func recordUndeclaredRead(err *error, method, need string) {
 	if *err == nil {
 		*err = fmt.Errorf("the router calls %s but does not declare routing.%s: add it to the router's needs",

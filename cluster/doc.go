@@ -6,20 +6,21 @@
 //	 and injects faults
 //
 // An event loop drives a [Buckets], a [Cluster] or a [Pair] as a [Service]. In each instant (one value of the virtual
-// clock) it calls Settle, places the arrivals and calls Start. It repeats such rounds until nothing more happens then.
+// clock) the loop calls Settle, places the arrivals and calls Start. It repeats such rounds until nothing more happens
+// at that time.
 //
 // # Words
 //
 //   - A rank is one scheduler with its KV cache. A target is its index in the pool: instance × ranks + rank.
 //   - A row is a request's index in the [metrics.Ledger], and identifies it everywhere.
-//   - A placement is the router of a pool. A notice tells it of a request's admission, first token or end.
+//   - A placement is the router of a pool. A notice tells the placement of a request's admission, first token or end.
 //   - The meta store is a pool's index of which target holds which KV blocks.
 //   - A pass is a forward pass. In exported names, a price is a duration that the latency model predicts.
 //
 // # An instance
 //
-// An [Instance] gives an engine, which has no clock, a timeline. Passes are numbered, and up to
-// [engine.Rank.Depth] of them are in flight:
+// An engine has no clock, so its [Instance] keeps the time. Passes are numbered, and up to [engine.Rank.Depth] of them
+// are in flight:
 //
 //	  results applied │     in flight     │ planned: timed, but not committed
 //	──────────────────┼───────────────────┼────────────────────────────────────▶ pass number
@@ -30,8 +31,8 @@
 // it sees the arrivals at t. These invariants hold between any two calls:
 //   - numCompleted ≤ numScheduled ≤ numCompleted + maxInFlight, and the instance's time never goes back.
 //   - An instance is never advanced past a possible arrival, or past an effect that must be reported on time.
-//   - How often it is advanced or read changes no result.
-//   - A plan can be dropped at any time. Whoever changes the engine or the pass times drops it.
+//   - How often an instance is advanced or read changes no result.
+//   - A plan can be dropped at any time. Code that changes the engine or the pass times must drop the plan.
 //
 // # How a run of decode passes advances at once
 //
@@ -44,11 +45,11 @@
 //
 // # How a host hit is loaded
 //
-// At admission the engine asks [engine.Lower.Find] for blocks beyond its GPU hit, allocates room for them
-// and calls Begin (tiers_lookup.go). That pins them in the host memory and queues a transfer in package
-// fetch. The request waits outside the batch. When the transfer ends, Settle calls cacheTiers.finishLoad, which unpins
-// the blocks, tells the engine and wakes its scheduler (tiers_load.go). SGLang instead loads a pure host hit
-// during the pass that admits it, which then lasts at least as long as the load.
+// At admission the engine asks [engine.Lower.Find] for blocks beyond its GPU hit, allocates room for them and calls
+// Begin (tiers_lookup.go). Begin pins the blocks in the host memory and queues a transfer in package fetch. The request
+// waits outside the batch. When the transfer ends, Settle calls cacheTiers.finishLoad, which unpins the blocks, tells
+// the engine and wakes its scheduler (tiers_load.go). SGLang differs if all the blocks to load are in the host memory:
+// it loads them during the pass that admits the request, and that pass then lasts at least as long as the load.
 //
 // # Hand-offs and faults
 //

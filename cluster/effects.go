@@ -49,8 +49,7 @@ func (in *Instance) applyEffects(nowMs float64) {
 		case engine.Tokens: // N tokens, one in each pass
 			row.Tokens(event.Pass, event.N)
 		case engine.Burst: // N tokens in one pass, as with speculative decoding
-			row.Burst(event.Pass, event.N, event.Drafted, event.Accepted,
-				&in.timeline.passLog, in.ledger.KeepTokens)
+			row.Burst(event.Pass, event.N, event.Drafted, event.Accepted, &in.timeline.passLog, in.ledger.KeepTokens)
 		case engine.Discarded:
 			in.timeline.passLog.Discard(event.Pass)
 		case engine.Finished:
@@ -61,22 +60,21 @@ func (in *Instance) applyEffects(nowMs float64) {
 	}
 }
 
-// endRequest closes a request's row and reports the end to the placement, the scaling policies and the client. With
-// status Open the request only leaves this instance, and only the placement is told.
+// endRequest closes a request's row and reports the end to the placement, the scaling policies and the client. If
+// status is Open or the row is already closed, the request only leaves this instance, and only the placement is told.
 func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string, atMs float64) {
 	in.tiers.creditStore(rowID, nil) // forget its prefetch from the shared store
 	in.waitingPrompts.remove(rowID)
 	row := in.ledger.Row(rowID)
 
-	// A closed row means that the request has ended in the pair's other pool. Status Open means that it will be
-	// retried.
+	// The row is already closed if a pair withdraws a request that was cancelled or has ended in its other pool. Status
+	// Open means that a crash has aborted the request's hand-off.
 	if row.Status != metrics.Open || status == metrics.Open {
 		in.queueNotice(routing.Ends, engine.Finished, rowID)
 		return
 	}
 
-	row.End(status, in.withPoolName(reason), atMs, &in.timeline.passLog,
-		in.wantedGaps(), in.ledger.KeepTokens)
+	row.End(status, in.withPoolName(reason), atMs, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)
 	in.queueNotice(routing.Ends, engine.Finished, rowID)
 	if status == metrics.Completed && row.OutputTokens < row.RequestedTokens {
 		row.Reason = metrics.ContextClipped
@@ -88,7 +86,7 @@ func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string
 	in.endedRequests = append(in.endedRequests, Ended{rowID, status, row.OutputTokens, atMs})
 }
 
-// queueNotice queues a notice for the placement, if it asked for that kind.
+// queueNotice queues a notice for the placement, provided that the placement has declared the given need.
 func (in *Instance) queueNotice(need routing.Needs, kind engine.Kind, row int32) {
 	if in.placementNeeds&need != 0 {
 		in.notices = append(in.notices, in.noticeOf(kind, row))

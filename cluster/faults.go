@@ -21,12 +21,7 @@ func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 		}
 
 		p := f.pools[i]
-		f.timers = append(f.timers, fleetTimer{
-			*fault.AtMs,
-			faultBegins,
-			p,
-			func() { p.injectFault(&fault) },
-		})
+		f.timers = append(f.timers, fleetTimer{*fault.AtMs, faultBegins, p, func() { p.injectFault(&fault) }})
 		if losesRequests(&fault) {
 			p.bucket.keepsRetryCopies = true
 			p.mayCrash[int32(*fault.Instance)] = true
@@ -34,9 +29,7 @@ func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 	}
 
 	f.numPendingFaults = len(f.timers)
-	slices.SortStableFunc(f.timers, func(a, b fleetTimer) int {
-		return cmp.Compare(b.atMs, a.atMs)
-	})
+	slices.SortStableFunc(f.timers, func(a, b fleetTimer) int { return cmp.Compare(b.atMs, a.atMs) })
 }
 
 // losesRequests reports whether a fault loses the requests of its instance: a crash, or a hang that never ends.
@@ -44,8 +37,8 @@ func losesRequests(f *fleet.Fault) bool {
 	return f.Kind == fleet.Crash || (f.Kind == fleet.Hang && f.ForMs == nil)
 }
 
-// Fail injects a fault at an instant that has been settled; its AtMs is ignored. It needs
-// [Fleet.Listen].
+// Fail injects a fault at nowMs, and ignores the fault's AtMs. Call it after [Service.Settle] of that instant.
+// [Fleet.Listen] must have been called.
 func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
 	if !f.stopsEachPass {
 		return errors.New("faults by call need Fleet.Listen")
@@ -71,7 +64,7 @@ func (f *Fleet) Fail(fault fleet.Fault, nowMs float64) error {
 	return f.Act(nowMs)
 }
 
-// findInstance returns the instance with an id, or nil if it is gone or was never started.
+// findInstance returns nil if the instance is gone or was never started.
 func (p *managedPool) findInstance(id int) *Instance {
 	if id >= len(p.instances) ||
 		p.instances[id] == nil ||
@@ -81,8 +74,9 @@ func (p *managedPool) findInstance(id int) *Instance {
 	return p.instances[id]
 }
 
-// injectFault begins a fault, and sets the timer that ends it. The fault is reported as missed if its instance is gone.
-// So is any fault but a restart if the instance already has a fault.
+// injectFault begins a fault, and sets the timers that follow from it. A fault without an instance is a rolling
+// restart. The fault is logged as missed if its instance is gone, or if the instance already has a fault and the new
+// fault is not a restart.
 func (p *managedPool) injectFault(fault *fleet.Fault) {
 	if fault.LengthMs() == 0 {
 		return
@@ -119,7 +113,7 @@ func (p *managedPool) injectFault(fault *fleet.Fault) {
 	p.setFaultTimer(in, fault, fault.LengthMs(), func() { p.endFault(in, order) })
 }
 
-// setFaultTimer calls do in ms from now, unless the instance's fault has ended or been replaced by then.
+// setFaultTimer calls do after delayMs, unless the instance's fault has ended or been replaced by then.
 func (p *managedPool) setFaultTimer(in *Instance, fault *fleet.Fault, delayMs float64, do func()) {
 	p.setTimer(p.fleet.nowMs+delayMs, faultEnds, func() {
 		if in.faults.active == fault {
@@ -128,7 +122,6 @@ func (p *managedPool) setFaultTimer(in *Instance, fault *fleet.Fault, delayMs fl
 	})
 }
 
-// endFault ends the fault of an instance.
 func (p *managedPool) endFault(in *Instance, order fleet.Order) {
 	p.advanceInstance(in)
 	in.faults.active = nil

@@ -15,8 +15,8 @@ import (
 // simulate calls Act after [Service.Settle], Reap after the last round, and Tick after sampling.
 // Each call advances only the affected instances.
 //
-// It owns the timers of faults and start-ups, and the state of each instance (lifecycle.go). Every change is reported as a
-// [fleet.Order], an entry in the fleet's log. The first error is kept, and stops the timers.
+// A fleet owns the timers of faults and start-ups, and the state of each instance (lifecycle.go). Every change is
+// reported as a [fleet.Order], an entry in the fleet's log. The first error is kept, and stops the timers.
 type Fleet struct {
 	service   *Buckets
 	pools     []*managedPool
@@ -48,8 +48,9 @@ type FleetPool struct {
 	fleet.PoolInfo
 	StartupMs float64
 	New       func(id int32) *Instance // returns an idle instance with the pool's settings
-	// For the pool's [fleet.Profile]: the maximum prompt tokens in a pass of one rank (0: no limit), the
-	// draft tokens per request and pass, and the pipeline stages (0: one).
+	// These go into the pool's [fleet.Profile]. BatchTokens is the maximum number of prompt tokens in a pass of one
+	// rank, or 0 for no limit. Drafts is the number of draft tokens per request and pass. Stages is the number of
+	// pipeline stages, where 0 means 1.
 	BatchTokens, Drafts, Stages int
 }
 
@@ -76,7 +77,7 @@ type fleetTimer struct {
 	fire  func()
 }
 
-// timerPhase orders the timers of one time.
+// timerPhase orders timers that are due at the same time.
 type timerPhase uint8
 
 const (
@@ -153,8 +154,7 @@ func (f *Fleet) NextMs() float64 {
 // Act begins and ends the faults and start-ups that are due.
 func (f *Fleet) Act(nowMs float64) error {
 	f.nowMs = nowMs
-	for n := len(f.timers); n > 0 && f.timers[n-1].atMs <= nowMs &&
-		f.err == nil; n = len(f.timers) {
+	for n := len(f.timers); n > 0 && f.timers[n-1].atMs <= nowMs && f.err == nil; n = len(f.timers) {
 		t := f.timers[n-1]
 		f.timers = f.timers[:n-1]
 		if t.phase == faultBegins {
@@ -202,15 +202,17 @@ func (f *Fleet) Pending() bool {
 	return slices.ContainsFunc(f.scalers, (*scalerState).mayUnblockRequests)
 }
 
-// Collect passes the remaining inter-token gaps of removed instances to take. It then keeps only each instance's
-// totals, and frees the rest.
+// Collect calls the function take with the remaining inter-token gaps of each removed instance. It then keeps only the
+// instance's totals, and frees the rest.
 func (f *Fleet) Collect(take func(*Instance, *metrics.Gaps) error) (err error) {
 	for _, in := range f.removedInstances {
 		err = cmp.Or(err, take(in, in.Fold(true)))
 		u := in.Use()
 		u.Gaps = u.Gaps.Totals()
 		f.removedUses = append(f.removedUses, u)
-		*in = Instance{bucketID: in.bucketID, id: in.id, role: in.role, lifecycle: lifecycle{state: fleet.Gone}} // a timer may still refer to it
+
+		// A timer may still refer to the instance, so free its memory by overwriting it.
+		*in = Instance{bucketID: in.bucketID, id: in.id, role: in.role, lifecycle: lifecycle{state: fleet.Gone}}
 	}
 	f.removedInstances = nil
 	return err
@@ -237,7 +239,8 @@ func Uses(s Service) (uses []metrics.Use) {
 	return uses
 }
 
-// setTimer sets a timer. Timers of equal time and phase fire in the order they were set.
+// setTimer schedules a call of fire, unless atMs is +Inf. Timers of equal time and phase fire in the order in which
+// they were set.
 func (p *managedPool) setTimer(atMs float64, phase timerPhase, fire func()) {
 	if math.IsInf(atMs, 1) {
 		return

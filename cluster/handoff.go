@@ -24,7 +24,6 @@ func (q *handoffQueue) needsPolling() bool { return q.numReserving+len(q.deferre
 // empty reports whether there is nothing for the pair to collect.
 func (q *handoffQueue) empty() bool { return len(q.deferredActions)+len(q.events) == 0 }
 
-// queueEvent queues an event for the pair.
 func (q *handoffQueue) queueEvent(e *engine.Event) {
 	if e.Kind == engine.Reserved {
 		q.numReserving--
@@ -40,7 +39,7 @@ func (q *handoffQueue) deferAction(a handoffAction) {
 	q.deferredActions = slices.Insert(q.deferredActions, index, a)
 }
 
-// takeDeferred moves the deferred actions to dst.
+// takeDeferred appends the deferred actions to dst, and removes them from the queue.
 func (q *handoffQueue) takeDeferred(dst []handoffAction) []handoffAction {
 	dst = append(dst, q.deferredActions...)
 	q.deferredActions = q.deferredActions[:0]
@@ -50,7 +49,8 @@ func (q *handoffQueue) takeDeferred(dst []handoffAction) []handoffAction {
 // Pool returns the role of the instance's pool.
 func (in *Instance) Pool() metrics.Pool { return in.role }
 
-// reserveBlocks allocates a prompt's blocks on a decode rank. A request that can never fit fails.
+// reserveBlocks asks a decode rank to allocate a prompt's blocks, for which the request may have to wait. A request
+// that can never fit fails.
 func (in *Instance) reserveBlocks(r *engine.Request, nowMs float64) {
 	if in.AdvanceTo(nowMs) != nil { // the instance keeps the error
 		return
@@ -67,8 +67,8 @@ func (in *Instance) reserveBlocks(r *engine.Request, nowMs float64) {
 	in.changeRank(r.Rank, nowMs, func(engine.Rank) { destination.Reserve(r, &in.effects) })
 }
 
-// changeRank calls do to change a rank outside of a pass, at nowMs, as a hand-off does when it reserves or frees
-// blocks. The function do must report its effects to in.effects.
+// changeRank modifies a rank outside of a pass, at nowMs, as a hand-off does when it reserves or frees blocks. The
+// function change must report its effects to in.effects.
 //
 // Block events normally take their times from their passes, but the events of this change have no pass. So the earlier
 // events are collected first, and all new ones are dated nowMs.
@@ -114,11 +114,7 @@ func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs floa
 		h.HeldMs = in.timeline.passLog.End(e.Pass)
 		// A scaling policy needs to know whether the prefill had the instance to itself.
 		h.PrefillAlone = in.lifecycle.hasScaler() &&
-			in.scalingMeter.recordDeparture(
-				in.runsOtherRequests(e.Row),
-				in.ledger.Row(e.Row).AdmitMs,
-				h.HeldMs,
-			)
+			in.scalingMeter.recordDeparture(in.runsOtherRequests(e.Row), in.ledger.Row(e.Row).AdmitMs, h.HeldMs)
 		in.queueNotice(routing.FirstToken, engine.First, e.Row)
 		in.handoffQueue.queueEvent(e)
 	case engine.Reserved:
@@ -129,7 +125,8 @@ func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs floa
 	return true
 }
 
-// withPoolName adds the name of a prefill or decode pool to the reason for a request's end, unless it is a bare code.
+// withPoolName appends the name of a prefill or decode pool to the reason for a request's end. A reason that is only a
+// code, without details, is left as it is.
 func (in *Instance) withPoolName(reason string) string {
 	if code, _ := metrics.Code(reason); in.role == metrics.Aggregated || code == reason {
 		return reason

@@ -21,9 +21,9 @@ func (q *imageQueues) enqueue(queue int, workMs, atMs float64) float64 {
 	return waitMs + workMs
 }
 
-// preprocessImages returns how long the images of a request delay it, if it reaches an instance at atMs. It derives the
-// count or the tokens of the images if one is missing, and records both. Every image takes time, even if its tokens are
-// cached. A pool without an image encoder treats the tokens as text.
+// preprocessImages returns how long a request that reaches an instance at atMs is delayed by its images. If the request
+// gives only the number of images or only their tokens, the other value is derived, and both are recorded in the row.
+// Every image takes time, even if its tokens are cached. A pool without an image encoder treats the tokens as text.
 func (c *Cluster) preprocessImages(in *Instance, req *engine.Request, atMs float64) (delayMs float64) {
 	textOnly := req.Images == 0 && req.ImageTokens == 0
 	if textOnly || c.role == metrics.DecodePool {

@@ -43,7 +43,7 @@ func (ir *inboundRequests) addInTransit(r *engine.Request, n int) {
 	ir.inTransit[r.Rank].PrefillTokens += n * int(r.InputTokens)
 }
 
-// addToLoad adds to an engine's load l the inbound requests for ranks [from, to) that have arrived by nowMs.
+// addToLoad returns the engine's load l plus the inbound requests for ranks [from, to) that have arrived by nowMs.
 func (ir *inboundRequests) addToLoad(l engine.Load, from, to int32, nowMs float64) engine.Load {
 	for ir.sentWhileDown.len() > 0 && ir.sentWhileDown.nextMs() <= nowMs {
 		ir.addInTransit(&ir.sentWhileDown.pop().request, 1)
@@ -108,7 +108,7 @@ func (q *submissionQueue) adjustSums(r *engine.Request, n int) {
 
 // countArrived counts the requests for ranks [from, to) that have arrived by nowMs, and their prompt tokens.
 func (q *submissionQueue) countArrived(from, to int32, nowMs float64) (requests, tokens int) {
-	if n := q.len(); n > 0 && q.at(n-1).atMs <= nowMs { // all have arrived, so the sums answer
+	if n := q.len(); n > 0 && q.at(n-1).atMs <= nowMs { // all have arrived, so sumsByRank has the result
 		for rank := int(from); rank < min(int(to), len(q.sumsByRank)); rank++ {
 			requests = requests + q.sumsByRank[rank].requests
 			tokens = tokens + q.sumsByRank[rank].tokens

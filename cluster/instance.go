@@ -22,7 +22,7 @@ type Instance struct {
 	engine       engine.Rank // one rank, or a group of ranks
 	ranks        []engine.Rank
 	blockSize    int32  // tokens
-	maxImages    *int32 // of a prompt; nil: no limit
+	maxImages    *int32 // per prompt; nil: no limit
 	ledger       *metrics.Ledger
 	tiers        *cacheTiers // shared by the pool; may be nil
 
@@ -41,14 +41,14 @@ type Instance struct {
 
 	// Ways to run many passes at once, with which a lagging instance catches up with the pool.
 	plan         decodePlan
-	steadyRunner *steadyRunner // nil if it has no steady rounds
+	steadyRunner *steadyRunner // nil if the instance cannot run steady rounds
 	roundCursor  roundCursor
 
 	// Measuring.
 	reporter       passReporter
 	partsMeter     *partsMeter    // splits latencies by cause; nil unless MeasureParts was called
 	scalingMeter   scalingMeter   // what scaling policies see
-	waitingPrompts waitingPrompts // for the same policies
+	waitingPrompts waitingPrompts // also for scaling policies
 	sampleMeter    busyMeter      // busy time since the last sample
 	tokenGaps      metrics.Gaps   // inter-token latencies
 
@@ -82,7 +82,7 @@ type Equipment struct {
 	Singly bool
 
 	Pool             metrics.Pool // aggregated, prefill or decode
-	PricesOwnPhase   bool         // a prefill pool pays no decode time, and a decode pool no prefill time
+	PricesOwnPhase   bool         // a prefill pool's decodes take no time, nor do a decode pool's prefills
 	ChainsFreePasses bool         // a pass of zero length completes at once; see [engine.RuleSet]
 
 	Stages  int     // pipeline stages, as in the engine's settings; 0 means 1
@@ -124,7 +124,6 @@ func (in *Instance) targetOf(rank int32) int32 { return in.id*int32(len(in.ranks
 // hasTarget reports whether a target is a rank of the instance.
 func (in *Instance) hasTarget(target int32) bool { return target/int32(len(in.ranks)) == in.id }
 
-// targets lists the targets of all ranks.
 func (in *Instance) targets() []int32 {
 	targets := make([]int32, len(in.ranks))
 	for rank := range targets {
@@ -164,9 +163,10 @@ func (in *Instance) Submit(req *engine.Request, atMs float64) {
 		return
 	}
 
-	if row.Admissions == 0 { // else it resumes after a crash
+	if row.Admissions == 0 { // else the request resumes after a crash
 		row.SubmitMs = atMs
-		// Any earlier load but a prefetch ran on an instance that crashed, and is no part of the queue time.
+		// Apart from a prefetch, any earlier load ran on an instance that has crashed, and does not count as queue
+		// time.
 		row.Tiers.ReloadWaitMs = max(0, row.Tiers.LoadWaitMs-row.Tiers.PrefetchMs)
 	}
 
@@ -174,7 +174,8 @@ func (in *Instance) Submit(req *engine.Request, atMs float64) {
 	in.dropPlanForArrival()
 }
 
-// Cancel ends a request. The instance must have been advanced to nowMs.
+// Cancel ends a request. It returns false if a working instance does not have the request. The instance must have been
+// advanced to nowMs.
 func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowMs float64) bool {
 	if in.faults.isDown {
 		in.timeline.nowMs = nowMs
@@ -202,7 +203,7 @@ func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowM
 func (in *Instance) Abandon(status metrics.Status, reason string, nowMs float64) {
 	in.haltEngine(nowMs)
 	in.ledger.OpenRows(func(n int32, r *metrics.Row) {
-		// In a pair, r.Instance is the decode instance, so a prefill instance must not take it for its own id.
+		// In a pair, r.Instance is the id of the decode instance, which may equal the id of a prefill instance.
 		if r.Bucket == in.bucketID && r.Instance == in.id && in.role != metrics.PrefillPool {
 			in.endRequest(n, status, reason, nowMs)
 		}

@@ -34,16 +34,16 @@ type kvEvent struct {
 	dueMs float64 // delivery time, set when sent
 }
 
-// extendsEviction reports whether e evicts the blocks just ahead of those that the earlier event, before, has evicted.
-// Decodes evict a cached prompt block by block from its end, and merging such events saves walks through an index.
+// extendsEviction reports whether e evicts the blocks that directly precede the blocks that prev has evicted. Decodes
+// evict a cached prompt block by block from its end, and merging such events saves walks through an index.
 func extendsEviction(e, prev *engine.BlockEvent) bool {
 	bothEvict := e.Kind == engine.Evicted && prev.Kind == engine.Evicted
 	adjacent := e.Rank == prev.Rank && e.To == prev.From && e.To > 0
 	return bothEvict && adjacent && sameSlice(e.Words, prev.Words)
 }
 
-// mergeAdjacent merges the earlier event, before, into e if both store or both evict adjacent blocks of one sequence.
-// It reports whether it has merged them.
+// mergeAdjacent merges the earlier event prev into e if both store or both evict adjacent blocks of one sequence. It
+// returns true if it has merged them.
 func mergeAdjacent(e, prev *engine.BlockEvent) bool {
 	bothStore := e.Kind == engine.Stored && prev.Kind == engine.Stored
 	follows := e.Rank == prev.Rank && e.From == prev.To && e.From > 0
@@ -63,7 +63,7 @@ func sameSlice(a, b []uint64) bool {
 	return len(a) == len(b) && &a[0] == &b[0]
 }
 
-// newEventIndex returns nil unless the placement subscribes to KV events, or needs their overlap.
+// newEventIndex returns nil unless the placement subscribes to KV events or declares [routing.Overlap].
 func newEventIndex(p routing.Placement) *eventIndex {
 	var lagMs float64
 	var subscribes bool
@@ -80,13 +80,12 @@ func newEventIndex(p routing.Placement) *eventIndex {
 	}
 }
 
-// queueEvent puts an event into the instance's outbox.
+// queueEvent inserts an event into the instance's outbox, in pass order. x may be nil.
 func (x *eventIndex) queueEvent(in *Instance, e *engine.BlockEvent) {
 	if x == nil || e.Kind == engine.Used { // a cache hit changes nothing in this index
 		return
 	}
 
-	// Insert the event in pass order.
 	o := &in.blockFeed.outbox
 	index := len(o.events)
 	for index > 0 && o.events[index-1].Pass > e.Pass {
@@ -109,7 +108,7 @@ func (x *eventIndex) flush(in *Instance, nowMs float64) {
 }
 
 // deliverEvents sends the events of an instance's completed passes, and applies those that have arrived by nowMs.
-// Neighbouring events are merged first, which saves walks through the index.
+// Events for adjacent blocks are merged first, which saves walks through the index.
 func (x *eventIndex) deliverEvents(in *Instance, nowMs float64) {
 	outbox := &in.blockFeed.outbox
 	for ; outbox.numSent < len(outbox.events) &&

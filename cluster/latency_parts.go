@@ -83,7 +83,8 @@ func (m *partsMeter) mark(ms float64) metrics.Mark {
 }
 
 // meterPass accounts for the pass just scheduled. Decoding requests are charged the time that the pass's prompts add.
-// For each prompt, the pass is split into the time with only that prompt and the decodes, and what other prompts add.
+// For a prefilling request, the pass time is split in two: the time with only its own prompt and the decodes, and the
+// time that the other prompts add.
 func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 	passNs := metrics.Nanoseconds(in.timeline.endMs) - metrics.Nanoseconds(startMs)
 	numPrompts := in.lastPass.Cost.PrefillSeqs
@@ -130,8 +131,7 @@ func addImages(p *latency.Pass, chunk engine.Share, r *metrics.Row) {
 	if r.Images == nil {
 		return
 	}
-	p.AddImages(int64(chunk.New), int64(chunk.Before),
-		r.Images.Count, r.Images.Tokens, r.InputTokens)
+	p.AddImages(int64(chunk.New), int64(chunk.Before), r.Images.Count, r.Images.Tokens, r.InputTokens)
 	if chunk.Before == r.CachedTokens { // the scheduler unpacks all images with the first chunk
 		p.ImageUnpacked = int64(r.Images.Tokens)
 	}

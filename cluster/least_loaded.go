@@ -19,7 +19,7 @@ type leastLoaded struct {
 	tree []loadKey
 }
 
-// loadKey is the place of a target in a [routing.Order].
+// loadKey is a target's sort key under a [routing.Order].
 type loadKey struct {
 	count  int
 	load   float64
@@ -65,7 +65,7 @@ func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
 	return index.tree[1].target, index.tree[1].target >= 0
 }
 
-// updateLoadKeys records the current loads of an instance, and returns until when they are lower bounds.
+// updateLoadKeys records the current loads of instance i. They remain lower bounds until the returned time.
 func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
 	c := v.pool
 	index := &v.pool.leastLoaded
@@ -84,7 +84,7 @@ func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
 	return c.instances[i].sameBatchUntilMs()
 }
 
-// reset empties the tournament and makes room for so many targets.
+// reset empties the tournament and makes room for numTargets targets.
 func (l *leastLoaded) reset(order routing.Order, numTargets int) {
 	l.order = order
 	l.tree = make([]loadKey, 2<<bits.Len(uint(max(numTargets, 1)-1))) // twice the next power of two

@@ -14,8 +14,8 @@ import (
 //	Starting ──▶ Ready ──▶ Draining ──▶ Gone
 //	    ▲──crash───┘
 //
-// A crash without a restart leads to Gone from any state, and so does stopping an instance that is starting.
-// The placement learns of faults late, so isRegistered and appearsDraining keep its belief apart from the true state.
+// A crash without a restart leads to Gone from any state, and so does stopping an instance that is starting. The
+// placement learns of faults late, so what it has been told is kept separately, in isRegistered and appearsDraining.
 type lifecycle struct {
 	pool      *managedPool // nil without a fleet
 	state     fleet.State
@@ -26,7 +26,7 @@ type lifecycle struct {
 	successorStartupMs *float64
 
 	isRegistered    bool // announced to the placement and not yet removed
-	appearsDraining bool // as far as the placement knows, it takes no requests and serves no blocks
+	appearsDraining bool // as far as the placement knows, the instance takes no requests and serves no blocks
 }
 
 // hasScaler reports whether a scaling policy watches the instance's bucket.
@@ -34,8 +34,8 @@ func (l *lifecycle) hasScaler() bool {
 	return l.pool != nil && len(l.pool.bucket.trafficWindows) > 0
 }
 
-// setRoutingState records the state that the placement is to be told, and reports whether the placement believed
-// otherwise.
+// setRoutingState records the state that is about to be announced to the placement. It returns false if no announcement
+// is needed.
 func (l *lifecycle) setRoutingState(s routing.State) (changed bool) {
 	if s == routing.Removed {
 		changed = l.isRegistered
@@ -52,7 +52,7 @@ func (l *lifecycle) setRoutingState(s routing.State) (changed bool) {
 // State returns the lifecycle state of the instance.
 func (in *Instance) State() fleet.State { return in.lifecycle.state }
 
-// setState changes the state of an instance, and reports that as an order of the given kind.
+// setState changes the state of an instance, and logs the change as an order of the given kind.
 func (p *managedPool) setState(in *Instance, s fleet.State, kind fleet.OrderKind, order fleet.Order) {
 	f := p.fleet
 	if in.lifecycle.state == fleet.Draining {
@@ -106,7 +106,7 @@ func (c *Cluster) addInstance(in *Instance) {
 	c.view.prefixByTarget = append(c.view.prefixByTarget, make([]int32, c.dpSize)...)
 }
 
-// connect wires a new engine to the pool.
+// connect attaches a new or restarted instance to the pool.
 func (p *managedPool) connect(in *Instance) {
 	in.placementNeeds = p.placement.Needs()
 	in.stopsEachPass = p.fleet.stopsEachPass
@@ -210,7 +210,8 @@ func (p *managedPool) removeInstance(in *Instance, order fleet.Order) {
 	}
 }
 
-// rebuildInstanceLists rebuilds the instance lists without modifying slices that callers hold.
+// rebuildInstanceLists gives the service and its pairs new slices of instances, because callers may still hold the old
+// slices.
 func (b *Buckets) rebuildInstanceLists() {
 	b.instances = make([]*Instance, 0, len(b.instances)+1)
 	for _, bucket := range b.buckets {

@@ -22,13 +22,14 @@ func (in *Instance) Complete() int { return in.faults.earlierPasses + in.timelin
 // OpenRuns adds the unfinished token runs to runs, by row. An engine that is not
 // [engine.Progressive] adds none; its tokens appear when a run ends.
 func (in *Instance) OpenRuns(runs map[int32]Run) {
-	if p, ok := in.engine.(engine.Progressive); ok && in.role != metrics.PrefillPool { // the client never sees a prefill pool's token
+	// The client never sees the token that a prefill pool generates.
+	if p, ok := in.engine.(engine.Progressive); ok && in.role != metrics.PrefillPool {
 		p.OpenRuns(func(row int32, from int, n int32) { runs[row] = Run{from, n} })
 	}
 }
 
-// TokenMs appends the times of an open request's tokens from completed passes, except for its first skip tokens. open
-// is the request's unfinished run, if any.
+// TokenMs appends to dst the times of an open request's tokens from completed passes. The parameter skip is the number
+// of leading tokens to leave out, and open is the request's unfinished run, if any.
 func (in *Instance) TokenMs(dst []float64, row int32, open Run, skip int) []float64 {
 	earlier := in.ledger.Row(row).TokenMs // from an instance that crashed
 	dst = append(dst, earlier[min(skip, len(earlier)):]...)

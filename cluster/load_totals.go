@@ -15,7 +15,7 @@ type loadTotals struct {
 	sum             engine.Load
 	loadByTarget    []engine.Load // the loads that sum includes
 	waitingByTarget []int32
-	weights         []float64 // by target: its [routing.Load] as the log has it, or +Inf if it is not ready
+	weights         []float64 // by target: its [routing.Load] for the routing log; +Inf without a log or if not ready
 	lightest        []int32   // scratch
 }
 
@@ -30,7 +30,6 @@ func (v *poolView) loadTotals() *loadTotals {
 		totals.weights = append(totals.weights, 0)
 	}
 
-	// Read each stale instance again. The callback returns when the new reading expires.
 	totals.refreshStale(v.nowMs, func(i int) float64 {
 		ready := pool.isReady(i)
 		for target := i * pool.dpSize; target < (i+1)*pool.dpSize; target++ {
@@ -53,7 +52,7 @@ func (v *poolView) loadTotals() *loadTotals {
 	return totals
 }
 
-// replace swaps a target's part of the totals for its current load.
+// replace updates the totals with a target's current load and weight.
 func (t *loadTotals) replace(target int, l engine.Load, weight float64) {
 	old := &t.loadByTarget[target]
 	t.sum.Waiting += l.Waiting - old.Waiting

@@ -8,9 +8,9 @@ import (
 // PassObserver receives an instance's passes in scheduling order. With several ranks, it gets the work of the rank that
 // computes the most tokens.
 type PassObserver interface {
-	// Passes reports back-to-back passes: the work and start of the first, and the end of each. The
-	// later ones decode the same requests ([latency.Pass.Advance]). The observer must keep neither
-	// first nor ends.
+	// Passes reports back-to-back passes. The parameters first and startMs are the work and the start time of the first
+	// pass, and ends holds the end time of each pass. The later passes decode the same requests
+	// ([latency.Pass.Advance]). The observer must keep neither first nor ends.
 	Passes(in *Instance, first *latency.Pass, startMs float64, ends []float64)
 }
 
@@ -18,10 +18,11 @@ type PassObserver interface {
 type passReporter struct {
 	observer     PassObserver // may be nil
 	numPreempted int          // requests preempted since the last pass
-	oneEnd       [1]float64   // buffer
+	oneEnd       [1]float64   // the buffer for reportPass's list of one end time
 }
 
-// reportPasses reports back-to-back passes that begin at startMs.
+// reportPasses takes the arguments of [PassObserver.Passes], where first is the work of rank 0 and peers is the work of
+// the other ranks.
 func (r *passReporter) reportPasses(
 	in *Instance, first *latency.Pass, peers []latency.Pass, startMs float64, ends []float64,
 ) {

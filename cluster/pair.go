@@ -43,8 +43,8 @@ type PairSetup struct {
 	TensorParallel int
 	// DestinationFirst reserves decode blocks before the prefill, as SGLang does; see [engine.Builder].
 	DestinationFirst bool
-	// Links are those of the prefill and of the decode pool. If both are zero, each transfer has
-	// Transfer.GBps to itself.
+	// Links holds the network link of the prefill pool at index 0 and of the decode pool at index 1. If both are zero,
+	// each transfer has Transfer.GBps to itself.
 	Links [2]Link
 }
 
@@ -143,8 +143,7 @@ func (p *Pair) Settle(nowMs float64, ended func(Ended)) error {
 	}
 
 	err := p.poll()
-	for ; len(p.transfers) > 0 &&
-		p.transfers[0].transferEndMs <= nowMs; p.transfers = p.transfers[1:] {
+	for ; len(p.transfers) > 0 && p.transfers[0].transferEndMs <= nowMs; p.transfers = p.transfers[1:] {
 		p.recordEvent(p.transfers[0], handoff.Transferred)
 	}
 
@@ -178,7 +177,7 @@ func (p *Pair) Start(nowMs float64) error {
 func (p *Pair) Cancel(row int32, status metrics.Status, reason string, nowMs float64) error {
 	p.nowMs = nowMs
 	h := p.handoffByRow[row]
-	if h == nil && p.decode.ledger.Row(row).Instance < 0 { // it waits on a dead prefill instance
+	if h == nil && p.decode.ledger.Row(row).Instance < 0 { // the request waits on a dead prefill instance
 		return cmp.Or(p.prefill.Cancel(row, status, reason, nowMs), p.poll())
 	}
 	if h == nil || h.Reached(handoff.Activated) { // the request is activated, and so belongs to the decode pool
@@ -200,7 +199,7 @@ func (p *Pair) recordEvent(h *pendingHandoff, e handoff.Event) {
 	}
 }
 
-// recordEnd records that a request has ended in a pool.
+// recordEnd queues a request's end for the next Settle, and marks its hand-off as having left pool c.
 func (p *Pair) recordEnd(c *Cluster, e Ended) {
 	p.endedRequests = append(p.endedRequests, e)
 	if h := p.handoffByRow[e.Row]; h != nil {
@@ -241,7 +240,8 @@ func (p *Pair) pollPools() {
 	}
 }
 
-// pollInstance takes an instance's ends and events, and its deferred actions if its pass has ended.
+// pollInstance collects an instance's ended requests and hand-off events. If the instance is between passes, its
+// deferred actions are queued too.
 func (p *Pair) pollInstance(c *Cluster, in *Instance) {
 	if in.timeline.betweenPasses(p.nowMs) {
 		p.actions = in.handoffQueue.takeDeferred(p.actions)
@@ -266,8 +266,7 @@ func (p *Pair) withdraw(h *pendingHandoff) (err error) {
 		err = p.decode.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs)
 	}
 	if h.inPrefill && !h.Reached(handoff.Held) {
-		err = cmp.Or(err,
-			p.prefill.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs))
+		err = cmp.Or(err, p.prefill.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs))
 		p.pollPools() // a zero-length pass may just have ended
 	}
 

@@ -17,7 +17,8 @@ type handoffAction struct {
 	rank    int32 // orders deferred actions
 }
 
-// runAction carries out an action, unless its request has left meanwhile.
+// runAction skips all actions of an aborted hand-off, and all but the clean-up if the request has ended before its
+// activation.
 func (p *Pair) runAction(action handoffAction) error {
 	h := action.handoff
 	if h.aborted || h.Obsolete(action.kind) {
@@ -31,7 +32,7 @@ func (p *Pair) runAction(action handoffAction) error {
 		prompt.ClientLimit = 0
 		prompt.Output = nil
 		prompt.Hold = true                            // keep the blocks after that token, for the transfer
-		prompt.MayReturn = p.prefill.keepsRetryCopies // if its decode instance crashes, it is prefilled again
+		prompt.MayReturn = p.prefill.keepsRetryCopies // a crash of the decode instance repeats the prefill
 		h.inPrefill = true
 		return p.place(p.prefill, h, prompt)
 	case handoff.Reserve:
@@ -108,9 +109,7 @@ func (p *Pair) runBetweenPasses(
 		in.handoffQueue.deferAction(action)
 		return nil
 	}
-	in.changeRank(*rank, p.nowMs, func(r engine.Rank) {
-		do(action.handoff, r, &in.effects)
-	})
+	in.changeRank(*rank, p.nowMs, func(r engine.Rank) { do(action.handoff, r, &in.effects) })
 	return nil
 }
 
@@ -139,7 +138,7 @@ func (p *Pair) finishHandoff(h *pendingHandoff) error {
 	}
 
 	times := h.row.Handoff
-	times.Pending = false                         // the ledger may now hand out the row once it has ended
+	times.Pending = false                         // the ledger may now hand out the row once the request has ended
 	if h.sourceLost || !h.Reached(handoff.Held) { // the request has left the prefill pool, or never entered it
 		return nil
 	}

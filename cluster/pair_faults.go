@@ -62,7 +62,7 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 			affected = append(affected, h)
 		}
 	}
-	// Sort the hand-offs, so that the order of the map does not reach the results.
+	// Sort the hand-offs, so that the order of the map does not affect the results.
 	slices.SortFunc(affected, func(a, b *pendingHandoff) int {
 		return cmp.Compare(a.request.Row, b.request.Row)
 	})
@@ -108,9 +108,7 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	case otherPool == p.prefill && h.Reached(handoff.Held): // the prefill is done, and only its blocks are left
 		in := otherPool.instances[*id]
 		if !h.Reached(handoff.Released) {
-			in.changeRank(*rank, p.nowMs, func(r engine.Rank) {
-				p.releaseBlocks(h, r, &in.effects)
-			})
+			in.changeRank(*rank, p.nowMs, func(r engine.Rank) { p.releaseBlocks(h, r, &in.effects) })
 		}
 		in.queueNotice(routing.Ends, engine.Finished, row)
 		otherPool.markChanged(int(*id))

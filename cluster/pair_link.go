@@ -13,7 +13,8 @@ type linkSet struct {
 	states      []linkState
 }
 
-// linkState holds when its last queued transfer ends, and the total time of its transfers.
+// linkState is the state of one link. freeMs is when its last queued transfer ends, and busyMs is the total time of its
+// transfers.
 type linkState struct{ freeMs, busyMs float64 }
 
 func newLinkSet(l Link, ranks int) linkSet {
@@ -23,7 +24,7 @@ func newLinkSet(l Link, ranks int) linkSet {
 	return linkSet{Link: l, perInstance: ranks}
 }
 
-// enqueue queues bytes at atMs on the link of a rank, and returns when they have passed it.
+// enqueue queues a transfer at atMs on the link of a rank, and returns when the transfer ends.
 func (l *linkSet) enqueue(instance, rank int32, bytes, atMs float64) (endMs float64) {
 	if l.GBps == 0 || bytes == 0 {
 		return atMs

@@ -13,7 +13,7 @@ type passPredictor struct {
 	model             latency.Model
 	pricer            latency.Pricer  // wraps model
 	barrier           *dpBarrier      // nil with one rank
-	phase             metrics.Pool    // under AISimulate's rules, the pool's role: only its work takes time
+	phase             metrics.Pool    // in a prefill or decode pool under AISimulate's rules, only this phase takes time
 	offloadMsPerToken float64         // to the host memory, for each prompt token
 	images            *latency.Images // nil: images count as text
 	hostLoads         passLoads       // SGLang's loads from the host memory during the next pass
@@ -140,7 +140,7 @@ func removePrefill(p *latency.Pass) {
 	p.ImageUnpacked = 0
 }
 
-// passLoads holds for how long each rank loads from its host memory in the next pass.
+// passLoads holds, by rank, the time that the loads from the host memory take in the next pass.
 type passLoads []float64
 
 // add queues a load on a rank, and returns how long the rank's earlier loads in this pass take.

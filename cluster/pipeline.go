@@ -3,12 +3,12 @@ package cluster
 // pipeline times the passes of an instance with pipeline parallelism. A pass visits the stages in turn, each for an
 // equal part of its duration, and a stage works on one pass at a time.
 type pipeline struct {
-	// freeBeforeEndMs holds, for each stage, how long before the end of the last pass it becomes free.
+	// freeBeforeEndMs holds, for each stage, how long before the end of the last pass the stage becomes free.
 	freeBeforeEndMs []float64
 }
 
-// add appends a pass that takes ms and may start at atMs, and returns its end. lastMs is the end of the
-// pass before it.
+// add appends a pass of duration ms that may start at atMs, and returns its end. lastMs is the end of the previous
+// pass.
 func (p *pipeline) add(atMs, ms, lastMs float64) (endMs float64) {
 	stageMs := ms / float64(len(p.freeBeforeEndMs))
 	endMs = atMs

@@ -96,7 +96,8 @@ func (c *Cluster) endRequest(rowID int32, status metrics.Status, reason string, 
 	c.endedRequests = append(c.endedRequests, Ended{rowID, status, row.OutputTokens, nowMs})
 }
 
-// deliverNotices delivers an instance's notices to the placement.
+// deliverNotices passes the notices of instance i to the placement, and dispatches the requests that the placement
+// releases in response.
 func (c *Cluster) deliverNotices(i int, nowMs float64) error {
 	in := c.instances[i]
 	for k := 0; k < len(in.notices); k++ { // a released request may end at once and add a notice

@@ -48,7 +48,7 @@ func (p *decodePlan) scheduledAtMs(t *timeline, n int) float64 {
 	return t.scheduledAtMs(t.numScheduled + n)
 }
 
-// predictEndTimes gives the passes of the stretch their end times, after those on the timeline.
+// predictEndTimes computes the end times of the stretch's passes, which follow the passes on the timeline.
 func (p *decodePlan) predictEndTimes(predictor *passPredictor, t *timeline) error {
 	if p.buffer == nil {
 		p.buffer = make([]float64, maxPlannedPasses)
@@ -80,7 +80,7 @@ func (p *decodePlan) passesBefore(t *timeline, untilMs float64) int {
 	return min(len(p.endTimesMs), t.maxInFlight+sort.SearchFloat64s(p.endTimesMs, untilMs))
 }
 
-// estimatePasses estimates how many passes the next plan needs to cover a time.
+// estimatePasses returns how many passes the next plan should have to cover the duration ms.
 func (p *decodePlan) estimatePasses(ms float64) int {
 	if p.stepMs <= 0 {
 		return maxPlannedPasses
@@ -118,7 +118,8 @@ func (in *Instance) ensurePlan() bool {
 	return !in.plan.empty() || in.makePlan(watchedPasses)
 }
 
-// makePlan times at most limit passes of the next stretch, and reports whether there is one.
+// makePlan times at most limit passes of the next stretch. It returns false if there is no stretch, stretches are
+// turned off, or the instance has failed.
 func (in *Instance) makePlan(limit int) bool {
 	if in.err != nil || in.noStretches || !in.engine.Stretch(limit, &in.plan.stretch) {
 		return false
@@ -145,13 +146,12 @@ func (in *Instance) commitStretch(untilMs float64) bool {
 
 	n := plan.passesBefore(timeline, untilMs)
 	in.engine.Skip(n) // the engine's state changes as if it had scheduled n passes
-	in.reporter.reportPasses(in, &plan.stretch.First,
-		plan.stretch.Peers, timeline.markBusy(), plan.endTimesMs[:n])
+	in.reporter.reportPasses(in, &plan.stretch.First, plan.stretch.Peers, timeline.markBusy(), plan.endTimesMs[:n])
 	in.predictor.commit(n)
 	plan.moveTo(timeline, n)
 	in.tiers.collectEventsSince(in, timeline.numScheduled-n, timeline.nowMs)
 
-	// The clock moves to when the last of the n passes was scheduled. All but timeline.maxInFlight passes have ended by then.
+	// The clock moves to when the last of the n passes was scheduled. All but maxInFlight passes have ended by then.
 	if numEnded := timeline.inFlight() - timeline.maxInFlight; numEnded > 0 {
 		timeline.nowMs = timeline.scheduledAtMs(timeline.numScheduled - 1)
 		in.completePasses(numEnded)

@@ -20,7 +20,8 @@ type queuedRequest struct {
 	sinceMs float64
 }
 
-// beginQueueTime records the start of a request's queue time.
+// beginQueueTime returns a copy of a request that waits from nowMs on. Its log record keeps the time at which it was
+// first queued.
 func beginQueueTime(r *routing.Request, e *engine.Request, nowMs float64) queuedRequest {
 	if d := r.Decision; d != nil && d.Queue == nil {
 		d.Queue = &routing.Wait{EnteredMs: nowMs}
@@ -28,7 +29,7 @@ func beginQueueTime(r *routing.Request, e *engine.Request, nowMs float64) queued
 	return queuedRequest{routedRequest{*r, *e}, nowMs}
 }
 
-// endQueueTime records the end of a request's queue time.
+// endQueueTime records a request's wait in its row and in its log record.
 func (c *Cluster) endQueueTime(q *queuedRequest, nowMs float64) {
 	c.ledger.Row(q.request.Row).RouterQueueMs += nowMs - q.sinceMs
 	if d := q.routingRequest.Decision; d != nil {

@@ -16,7 +16,8 @@ type retryCopy struct {
 	willRetry bool // otherwise the request fails; set when the instance dies
 }
 
-// copyFreeList is a free list of copies. Every request to an instance that may crash needs one, so they are reused.
+// copyFreeList holds unused copies of requests. Every request to an instance that may crash needs a copy, so the copies
+// are reused.
 type copyFreeList []*routedRequest
 
 func (f *copyFreeList) take() *routedRequest {

@@ -60,7 +60,7 @@ func (f *Fleet) TickMs() float64 {
 	return next
 }
 
-// Tick runs the policies that are due and applies their targets. Call it at the end of an instant.
+// Tick runs the policies that are due and applies their target sizes. Call it at the end of an instant.
 func (f *Fleet) Tick(nowMs float64) error {
 	f.nowMs = nowMs
 
@@ -82,10 +82,10 @@ func (f *Fleet) Tick(nowMs float64) error {
 	return f.settleTopology()
 }
 
-// tick shows the policy its snapshot, resizes the pools to its targets, and begins the next window of traffic. A
-// policy whose next tick is not in the future has ended.
+// tick shows the policy its snapshot, resizes the pools as the policy asks, and begins the next window of traffic. A
+// policy whose next tick is not in the future gets no more ticks.
 func (s *scalerState) tick(nowMs float64) error {
-	// The targets start at the current sizes, and the policy changes them in place.
+	// The target sizes start at the current sizes, and the policy changes them in place.
 	var targets []int
 	for _, p := range s.pools {
 		targets = append(targets, p.size())

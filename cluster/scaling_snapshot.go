@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// profile describes the pool's instances, of which there must be one.
+// profile describes the pool's instances. The pool must have at least one.
 func (p *managedPool) profile() *fleet.Profile {
 	in := p.liveInstances[0]
 	return &fleet.Profile{
@@ -23,7 +23,7 @@ func (p *managedPool) profile() *fleet.Profile {
 	}
 }
 
-// takeSnapshot fills in what a scaling policy sees at a tick: the requests that have ended since the last one, and
+// takeSnapshot fills in what a scaling policy sees at a tick: the requests that have ended since the last tick, and
 // each of its pools at the end of this instant.
 func (f *Fleet) takeSnapshot(s *scalerState) {
 	for _, in := range s.pools[0].bucket.service.Instances() {
@@ -53,7 +53,8 @@ func (f *Fleet) takeSnapshot(s *scalerState) {
 	}
 }
 
-// countIncoming counts, by id of a decode instance, the requests that have their blocks there but not their prompt.
+// countIncoming counts, by id of a decode instance, the requests that have reserved blocks there but are not activated
+// yet.
 func (p *managedPool) countIncoming() map[int32]int {
 	if p.role != metrics.DecodePool {
 		return nil
@@ -72,7 +73,7 @@ func (p *managedPool) countIncoming() map[int32]int {
 type scalingMeter struct {
 	traffic         fleet.Traffic // the requests that have ended here
 	busy            busyMeter
-	lastPass        latency.Pass // the last that was scheduled
+	lastPass        latency.Pass // the most recently scheduled pass
 	lastDepartureMs float64      // when an admitted request last left
 }
 
@@ -102,7 +103,8 @@ func (p *managedPool) snapshotInstance(in *Instance, incoming int) fleet.Instanc
 	return snapshot
 }
 
-// recordEnd keeps a completed or rejected request for the policies of the bucket. othersRun is as in recordDeparture.
+// recordEnd records a completed request for the bucket's scaling policies. A request that was rejected, or has failed
+// without an admission, is counted as refused. othersRun is as in recordDeparture.
 func (m *scalingMeter) recordEnd(p *managedPool, row *metrics.Row, othersRun bool) {
 	traffic := &m.traffic
 	neverFit := row.Status == metrics.Failed && row.Admissions == 0
@@ -153,8 +155,8 @@ func (m *scalingMeter) recordDeparture(othersRun bool, admitMs, nowMs float64) b
 	return !othersRun && noneLeftSince
 }
 
-// runsOtherRequests reports whether another request runs beside one that is leaving. The engine no longer counts those
-// that leave with it.
+// runsOtherRequests reports whether another request runs beside the leaving request in the given row. Requests that
+// leave in the same pass count too, although the engine's load no longer includes them.
 func (in *Instance) runsOtherRequests(row int32) bool {
 	leavesToo := func(e engine.Event) bool {
 		return e.Row != row && (e.Kind == engine.Finished || e.Kind == engine.Held)
@@ -201,7 +203,7 @@ func excessMs(ms, predictedMs float64) float64 {
 	return max(ms-predictedMs, 0)
 }
 
-// flushTraffic moves the completions of an instance into the windows of its bucket.
+// flushTraffic moves an instance's completions and refusals into the traffic windows of its bucket.
 func (p *managedPool) flushTraffic(in *Instance) {
 	t := &in.scalingMeter.traffic
 	for _, w := range p.bucket.trafficWindows {

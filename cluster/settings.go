@@ -37,8 +37,8 @@ const MaxInstances = 1_000_000
 // MaxRanks limits the ranks of all pools together. An idle rank takes 2 to 6 kB of memory.
 const MaxRanks = 1 << 20
 
-// FewerRanks is the expectation for a size that gives a service more than [MaxRanks]. The pool at
-// fault has dpSize ranks per instance, set by dpKey.
+// FewerRanks describes the valid values in the error about a size that gives a service more than [MaxRanks] ranks. The
+// offending pool has dpSize ranks per instance, which the setting dpKey sets, and ranks is the service's total.
 func FewerRanks(dpKey string, dpSize int, ranks int64) string {
 	return fmt.Sprintf(
 		"small enough that all pools have at most %s data-parallel ranks (with %s %d they would have %s)",
@@ -53,7 +53,7 @@ func CheckInstances(p *setting.Problems, field string, n int) {
 	invalid.CheckRange(p, field, n, 1, MaxInstances)
 }
 
-// checkBucketSize is [CheckInstances] for a bucket, whose number is also 0 if it was left out.
+// checkBucketSize is [CheckInstances] with a separate message for 0, which may mean that the size was left out.
 func checkBucketSize(p *setting.Problems, field string, n int) {
 	if n != 0 {
 		CheckInstances(p, field, n)
@@ -94,8 +94,7 @@ func CheckBuckets(buckets []BucketSettings) error {
 		if maxLength := b.InputLengthMax; maxLength != nil {
 			if *maxLength < 0 || *maxLength >= routing.Unlimited {
 				problems.Add(optionalValueError(keyPrefix+"input_length_max", *maxLength,
-					"from 0 to 2,147,483,646 tokens",
-					"for no limit"))
+					"from 0 to 2,147,483,646 tokens", "for no limit"))
 			}
 			problems.Check(*maxLength < 0 || b.InputLengthMin <= *maxLength,
 				keyPrefix+"input_length_min", b.InputLengthMin,
@@ -112,7 +111,8 @@ func CheckBuckets(buckets []BucketSettings) error {
 	return problems.Err()
 }
 
-// optionalValueError rejects the value of a setting that may be left out, and says for what purpose.
+// optionalValueError returns the error for an invalid value of an optional setting. The parameter purpose completes the
+// advice to remove the setting, as in "for no limit".
 func optionalValueError(field string, value any, valid, purpose string) error {
 	return invalid.Setting(field, value,
 		usererr.Invalid(usererr.This, value, valid).Remedy("Correct it, or remove it %s.", purpose))
@@ -196,7 +196,7 @@ func (s *MetaStoreSettings) Validate() error {
 	return p.Err()
 }
 
-// visibility converts the settings for a directory.
+// visibility converts the settings to the form that a [kvcache.Directory] takes.
 func (s *MetaStoreSettings) visibility() kvcache.Visibility {
 	v := kvcache.Visibility{TTLMs: math.Inf(1), WithdrawMs: math.Inf(1)}
 	if s.TTLSeconds != nil {
@@ -265,7 +265,7 @@ func (s *CacheSettings) Validate() error {
 	return p.Err()
 }
 
-// twoSizesError rejects a size of a cache that another setting has sized already.
+// twoSizesError returns the error for two settings that both set the size of one cache.
 func twoSizesError(field string, value any, other usererr.Sibling, cache string) error {
 	conflict := usererr.Conflict(usererr.This, other).Because("both set the size of the %s", cache).
 		Remedy("Remove one of them, or set it to 0.")

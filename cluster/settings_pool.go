@@ -45,12 +45,8 @@ func (s *TransferSettings) Validate() error {
 	}
 	p.Check(s.LatencyMs >= 0 && s.LatencyMs <= math.MaxFloat64, "latency_ms", s.LatencyMs,
 		"a finite number of at least 0")
-	p.Check(
-		s.Mode == "" || s.Mode == "full_prompt" || s.Mode == "missing",
-		"mode",
-		s.Mode,
-		`"full_prompt" or "missing"`,
-	)
+	p.Check(s.Mode == "" || s.Mode == "full_prompt" || s.Mode == "missing", "mode", s.Mode,
+		`"full_prompt" or "missing"`)
 	return p.Err()
 }
 
@@ -60,7 +56,6 @@ func (s *TransferSettings) Ms(prompt, missing int32, tokenBytes float64) float64
 	return s.transferMs(float64(s.tokensToSend(prompt, missing)) * tokenBytes)
 }
 
-// tokensToSend returns how many tokens of a prompt are transferred.
 func (s *TransferSettings) tokensToSend(prompt, missing int32) int32 {
 	if s.Mode == "missing" {
 		return missing
@@ -68,7 +63,6 @@ func (s *TransferSettings) tokensToSend(prompt, missing int32) int32 {
 	return prompt
 }
 
-// transferMs returns the time of a transfer of the given size.
 func (s *TransferSettings) transferMs(bytes float64) float64 {
 	if s.GBps == nil {
 		return s.LatencyMs

@@ -78,7 +78,7 @@ type StoreSetup struct {
 	MinBlocks                 int32 // a shorter hit is computed instead
 }
 
-// capacityBlocks returns the blocks of a store with so many instances.
+// capacityBlocks returns the size of a store that is shared by the given number of instances.
 func (s *StoreSetup) capacityBlocks(instances int) int64 {
 	return int64(min(s.Blocks+float64(s.BlocksPerInstance*float64(instances)), math.MaxInt64/16))
 }

@@ -67,8 +67,7 @@ func (in *Instance) runSteadyRounds(untilMs float64) bool {
 	r := in.steadyRunner
 	r.yields = r.EndRounds(numRounds, r.yields[:0])
 	for _, y := range r.yields {
-		in.ledger.Row(y.Row).BurstsEvery(
-			y.Pass, y.Stride, y.Passes, y.Tokens, y.Drafts, &in.timeline.passLog)
+		in.ledger.Row(y.Row).BurstsEvery(y.Pass, y.Stride, y.Passes, y.Tokens, y.Drafts, &in.timeline.passLog)
 	}
 	return true
 }
@@ -120,8 +119,9 @@ func (in *Instance) nextVisitMs() float64 {
 	return in.steadyRunner.earliestEndMs(t, in.predictor.pricer, rounds)
 }
 
-// earliestEndMs returns a lower bound for the end of the pass that completes after so many steady rounds. It assumes
-// that each pass that is not scheduled yet takes the shortest time that the latency model allows for its batch.
+// earliestEndMs returns a lower bound for the end of the pass that completes after the given number of steady rounds.
+// It assumes that each pass that is not scheduled yet takes the shortest time that the latency model allows for its
+// batch.
 func (r *steadyRunner) earliestEndMs(t *timeline, pricer latency.Pricer, rounds int) float64 {
 	inFlight := t.inFlight()
 	if rounds < inFlight { // that pass is already scheduled, so its end is known
@@ -173,7 +173,7 @@ func (e *Estimates) attach(s Service) {
 // Visited reports whether the service was last settled at nowMs because of an estimate.
 func (e *Estimates) Visited(nowMs float64) bool { return e.visitedMs == nowMs }
 
-// visit notes that an instance is advanced to nowMs. e may be nil.
+// visit records nowMs if the instance is visited then because of an estimate. e may be nil.
 func (e *Estimates) visit(in *Instance, nowMs float64) {
 	if e != nil && in.steadyRunner != nil && in.steadyRunner.estimateMs == nowMs {
 		e.visitedMs = nowMs

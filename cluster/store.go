@@ -32,25 +32,25 @@ type sharedStores struct {
 	readerMs []float64 // by target: the time that its reads need at the rank's own rate
 }
 
-// StoreUse is what one store has done.
+// StoreUse holds the usage statistics of one shared store.
 type StoreUse struct {
 	Size, Used    int64   // blocks
 	Written, Read float64 // bytes
-	Rewritten     int64   // blocks that it was given again after it had evicted them
+	Rewritten     int64   // blocks that were written again after their eviction
 	LinkBusyMs    float64
 	ReaderBusyMs  float64 // read time of its busiest rank
 	// SlowPrefetches counts the reads that have outlasted SGLang's timeout.
 	SlowPrefetches int
 }
 
-// storeWrite is blocks [from, to) of hashes on their way to a store.
+// storeWrite is a pending write of blocks [from, to) of hashes to a store.
 type storeWrite struct {
 	atMs          float64
 	instance      int32
 	hashes        []uint64
 	from, to      int32
-	isResumePoint bool // the write holds no blocks, but the windows and Mamba states that let a hit end at block to
-	fillsOnly     bool // the write adds only those of blocks [0, to) that the store lacks, and renews none
+	isResumePoint bool // writes no blocks, only the sliding windows and Mamba states after blocks [0, to)
+	fillsOnly     bool // adds only the blocks in [0, to) that the store lacks, and renews none
 }
 
 func newSharedStores(s *StoreSetup) *sharedStores {
@@ -64,8 +64,8 @@ func newSharedStores(s *StoreSetup) *sharedStores {
 	}
 }
 
-// assignSlot gives the next instance a slot, and so its store. pool lists the instances by id, with nil for those that
-// have left. pool itself is nil at the start, when no slot can be free.
+// assignSlot gives the next instance a slot, which determines its store. The list of instances is indexed by id, with
+// nil for each removed instance. The list itself is nil at the start, when no slot can be free.
 func (s *sharedStores) assignSlot(instances []*Instance, ranks int32) {
 	slot := len(s.instanceBySlot) // a new slot, unless one is free
 	if instances != nil {
@@ -80,17 +80,18 @@ func (s *sharedStores) assignSlot(instances []*Instance, ranks int32) {
 	sharedBy := cmp.Or(s.SharedBy, math.MaxInt)
 	store := slot / sharedBy
 	s.storeByInstance = append(s.storeByInstance, int32(store))
-	s.blocks.Enlarge(int32(store), s.capacityBlocks(slot%sharedBy+1)) // a store grows with its taken slots, and never shrinks
+
+	// A store grows as its slots are taken, and never shrinks.
+	s.blocks.Enlarge(int32(store), s.capacityBlocks(slot%sharedBy+1))
 	if store == len(s.uses) {
 		s.uses = append(s.uses, StoreUse{})
 	}
 	s.readerMs = append(s.readerMs, make([]float64, ranks)...)
 }
 
-// storeOf returns the store that a target uses.
 func (t *cacheTiers) storeOf(target int32) int32 { return t.stores.storeByInstance[target/t.dpSize] }
 
-// queueStoreWrite queues a write of a target, if there is a store.
+// queueStoreWrite does nothing if the pool has no store or the write is empty.
 func (t *cacheTiers) queueStoreWrite(target int32, w storeWrite) {
 	if t.stores != nil && w.from < w.to {
 		w.instance = target / t.dpSize
@@ -98,8 +99,9 @@ func (t *cacheTiers) queueStoreWrite(target int32, w storeWrite) {
 	}
 }
 
-// copyHitsToStore writes a prompt's GPU hits to the store, in a pool without a host memory. The hits may be the output
-// of an earlier request, which the connectors store only as part of a prompt (vLLM 0.35 mooncake_store/worker.py).
+// copyHitsToStore writes a prompt's GPU hits to the store, if the pool has no host memory and the hits may be the
+// output of an earlier request. The connectors store such output only as part of a prompt (vLLM 0.35
+// mooncake_store/worker.py).
 func (t *cacheTiers) copyHitsToStore(target int32, e *engine.BlockEvent, atMs float64) {
 	if t.knownOutputs && !t.KeepsOutputs && t.HostBlocks == 0 { // with KeepsOutputs, the store already got that output
 		t.queueStoreWrite(target, storeWrite{atMs: atMs, hashes: e.Words, to: e.To, fillsOnly: true})
@@ -109,8 +111,9 @@ func (t *cacheTiers) copyHitsToStore(target int32, e *engine.BlockEvent, atMs fl
 // syncSharedStores brings the stores to nowMs. asker is the instance that is scheduling, or nil. Instances advance
 // lazily, so their writes are queued and applied only here, by time and instance.
 func (t *cacheTiers) syncSharedStores(nowMs float64, asker *Instance) {
-	// With known outputs, syncPromptBlocks would follow each generated block for the meta store. A store gets no blocks
-	// while a request decodes, so a tracker of its own can skip the instances that only decode.
+	// With known outputs, syncPromptBlocks would visit an instance for each generated block, which the meta store
+	// needs. A store gets no blocks while a request decodes, so the stores' own tracker can skip the instances that
+	// only decode.
 	if t.knownOutputs {
 		t.stores.writeTracker.refreshStale(nowMs, func(i int) float64 { return t.syncInstancePrompts(i, nowMs, asker) })
 	} else {
@@ -185,7 +188,7 @@ func (t *cacheTiers) storeRoute() fetch.Route {
 	}
 }
 
-// StoreUses returns what the shared stores of a bucket have done in a run that has ended, or nil.
+// StoreUses returns the usage of a bucket's shared stores, or nil if it has none. Call it after the run has ended.
 func (b *Buckets) StoreUses(bucket int) []StoreUse {
 	t := b.buckets[bucket].tiers
 	if t == nil || t.stores == nil {

@@ -33,7 +33,9 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 	}
 
 	t.syncSharedStores(nowMs, nil)
-	t.blockTracker.markFresh(int(in.id), t.syncInstance(int(in.id), nowMs, nil)) // the instance's own blocks must be up to date too
+
+	// The instance's own blocks must be up to date too.
+	t.blockTracker.markFresh(int(in.id), t.syncInstance(int(in.id), nowMs, nil))
 	target := in.targetOf(e.Rank)
 	source := t.findPrefetch(target, view.blockHashes(), view.maxHitBlocks())
 	if source.Blocks == 0 || in.rejectReason(e) != "" {
@@ -42,8 +44,8 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 	}
 
 	hashes := view.blockHashes()
-	// Keep only the hashes that the load needs. Packed hashes are not one for each block, so they cannot be cut by
-	// index.
+	// Keep only the hashes that the load needs. The packed form does not have one entry per block, so it cannot be cut
+	// by index.
 	if !t.packsHashes {
 		hashes = hashes[:source.From+source.Blocks]
 	}
@@ -58,12 +60,12 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 	return true
 }
 
-// findPrefetch returns the blocks that a target's store has after those in its GPU and host memory, up to the size of
-// the host memory. Under load_policy: cheaper, it returns none unless both hops together are faster than a prefill.
+// findPrefetch returns the blocks in a target's store that follow the prefix in its GPU and host memory, at most as
+// many as fit in the host memory. Under load_policy: cheaper, it returns none unless the transfers from the store to
+// the host and from the host to the GPU are together faster than a prefill.
 func (t *cacheTiers) findPrefetch(target int32, hashes []uint64, limit int32) kvcache.Source {
 	from := t.metaStore.Holds(target, hashes, 0, limit)
-	source := t.findResumable(target, hashes, from,
-		int32(min(int(limit), int(from)+t.HostBlocks)))
+	source := t.findResumable(target, hashes, from, int32(min(int(limit), int(from)+t.HostBlocks)))
 	if t.Cheaper && !t.beatsComputing(t.loadMs(source)+t.network.Ms(tier.Host, source.Blocks), source.Blocks) {
 		source.Blocks = 0
 	}
@@ -74,7 +76,9 @@ func (t *cacheTiers) findPrefetch(target int32, hashes []uint64, limit int32) kv
 func (t *cacheTiers) finishPrefetch(in *Instance, load *fetch.Load, nowMs float64) {
 	stores := t.stores
 	t.collectEvents(in)
-	t.metaStore.Use(load.Target, load.Hashes, 0, load.FromBlock, nowMs) // renew the prefix, so that the new blocks do not evict it
+
+	// Renew the prefix, so that the new blocks do not evict it.
+	t.metaStore.Use(load.Target, load.Hashes, 0, load.FromBlock, nowMs)
 	moved, _ := load.Got(0)
 	t.metaStore.Put(load.Target, load.Hashes, load.ToBlock-moved, load.ToBlock, nowMs)
 	if moved > 0 && t.Wires.ResumeBlocks > 0 { // a model with sliding windows or Mamba states
@@ -103,7 +107,7 @@ func (t *cacheTiers) finishPrefetch(in *Instance, load *fetch.Load, nowMs float6
 // prefetchTimeoutMs returns after what time SGLang 1.0's policy "timeout" stops a prefetch.
 func prefetchTimeoutMs(tokens int) float64 { return 1000 + float64(float64(tokens)*250/1024) }
 
-// cancelPrefetch drops the read of a request, and returns that request if there was one.
+// cancelPrefetch cancels a request's prefetch, if one is in progress, and returns the request. t may be nil.
 func (t *cacheTiers) cancelPrefetch(row int32) (delayed delayedRequest, ok bool) {
 	if t == nil || t.stores == nil {
 		return delayed, false
@@ -130,8 +134,7 @@ func (t *cacheTiers) creditStore(row int32, counts *metrics.Tiers) {
 
 	// Blocks [0, L0) were on the GPU, and the L1 hits in the host memory lie in [L0, Found). Count the overlap of that
 	// range with the prefetched blocks.
-	n := min(counts.L1,
-		min(read.From+read.Blocks, counts.Found())-max(read.From, counts.L0))
+	n := min(counts.L1, min(read.From+read.Blocks, counts.Found())-max(read.From, counts.L0))
 	if n > 0 {
 		counts.L1 -= n
 		counts.Storage += n

@@ -14,12 +14,12 @@ import (
 // TierSettings configure a bucket's lower cache tiers and the lifetime of its meta store entries.
 type TierSettings struct {
 	BlockSize  int
-	HostBlocks int // host memory of an instance; 0: none
-	// DeviceBlocks is the part of HostBlocks that stands for the GPU's cache under l1_write: back. The host then does
+	HostBlocks int // host memory of each rank; 0: none
+	// DeviceBlocks is the part of HostBlocks that represents the GPU's cache under l1_write: back. The host then does
 	// not duplicate the GPU's blocks, which is modelled as a host memory that is larger by the GPU's cache.
 	DeviceBlocks int
 	KeepsOutputs bool // the host memory and the store take generated blocks too, as in SGLang
-	KeepsHits    bool // they take generated blocks once a prompt hits them on the GPU, as in vLLM
+	KeepsHits    bool // both take generated blocks once a prompt hits them on the GPU, as in vLLM
 	// Split is how many of the tiers' blocks make one block in samples; 0 means 1. With sliding windows or Mamba
 	// states, a tier's block holds only the full-attention layers, and so is smaller.
 	Split  float64
@@ -114,8 +114,8 @@ func (t *cacheTiers) attach(in *Instance) error {
 	return nil
 }
 
-// usePackedHashes switches all indexes from one hash for each block to the shorter [token.Packed] form. SGLang's engine
-// uses that form, because its blocks can be single tokens. It must be called before any index holds a block.
+// usePackedHashes switches all indexes from one hash for each block to the shorter [token.Packed] form, and must be
+// called before any index holds a block. SGLang's engine uses that form, because its blocks can be single tokens.
 func (t *cacheTiers) usePackedHashes() {
 	t.packsHashes = true
 	t.metaStore.Pack()
@@ -161,9 +161,9 @@ func (t *cacheTiers) stillHolds(owner int32, hashes []uint64, from, to int32, no
 	return t.metaStore.Holds(owner, hashes, from, to)
 }
 
-// ignoresEvictionTimes reports whether it makes no difference in which of the completed passes a block was evicted, so
-// that the evictions of a stretch may be merged into one event. The exact time matters only to an observer of block
-// events, and to an index that learns of evictions after a delay.
+// ignoresEvictionTimes reports whether the evictions of several completed passes may be merged into one event. The
+// exact time of an eviction matters only to an observer of block events, and to an index that learns of evictions after
+// a delay.
 func (t *cacheTiers) ignoresEvictionTimes() bool {
 	eventsLag := t.eventIndex != nil && t.eventIndex.lagMs != 0
 	seenLate := t.hasDelayedView || t.Visibility.WithdrawMs != 0 || eventsLag
@@ -198,12 +198,7 @@ func (t *cacheTiers) applyEvent(in *Instance, event *engine.BlockEvent, atMs flo
 	case engine.Stored:
 		t.metaStore.Store(target, event.Words, event.From, event.To, atMs)           // the GPU has the blocks
 		t.metaStore.Keep(target, event.Words, event.From, t.offloadEnd(event), atMs) // the host memory gets a copy
-		t.queueStoreWrite(target, storeWrite{
-			atMs:   atMs,
-			hashes: event.Words,
-			from:   event.From,
-			to:     t.offloadEnd(event),
-		})
+		t.queueStoreWrite(target, storeWrite{atMs: atMs, hashes: event.Words, from: event.From, to: t.offloadEnd(event)})
 		// A later chunk of a prompt renews the earlier ones, so that the host memory evicts the prompt from its end.
 		if end := t.offloadEnd(event); 0 < event.From && event.From < end {
 			t.copyHitsToHost(target, event.Words, end, atMs)
@@ -226,9 +221,9 @@ func (t *cacheTiers) offloadEnd(e *engine.BlockEvent) int32 {
 	return min(e.To, e.Prompt)
 }
 
-// copyHitsToHost copies to the host memory, and to the store, those of a prompt's first n blocks that the host lacks.
-// These may be the output of an earlier request, which vLLM offloads only as part of a prompt
-// (offloading/store_triggers/on_compute.py).
+// copyHitsToHost copies to the host memory, and to the store, each of a prompt's first n blocks that the GPU has and
+// the host lacks. It acts only with KeepsHits and known outputs. The blocks may then be the output of an earlier
+// request, which vLLM offloads only as part of a prompt (offloading/store_triggers/on_compute.py).
 func (t *cacheTiers) copyHitsToHost(target int32, hashes []uint64, n int32, atMs float64) {
 	if t.KeepsHits && t.knownOutputs {
 		t.metaStore.Offer(target, hashes, n, atMs, func(from, to int32) {
@@ -243,8 +238,8 @@ func (t *cacheTiers) hostUsed(target int32) int32 {
 	return int32(float64(used) / max(1, t.Split))
 }
 
-// markResumable notes that a target has the sliding windows and Mamba states after the leading blocks of hashes. In a
-// model with such layers, a hit can end only at such a point.
+// markResumable records that a target has the sliding windows and Mamba states after the first numBlocks blocks of
+// hashes. In a model with such layers, a hit can end only at such a resume point.
 func (t *cacheTiers) markResumable(target int32, hashes []uint64, numBlocks int32, atMs float64) {
 	if t.Wires.ResumeBlocks > 0 && t.canLoad() && numBlocks > 0 {
 		t.metaStore.Resume(target, hashes, numBlocks, t.Wires.ResumeBlocks, atMs)

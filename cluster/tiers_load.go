@@ -26,7 +26,8 @@ func (t *cacheTiers) beginLoad(l *fetch.Load, nowMs float64) {
 	t.network.Enqueue(l, nowMs)
 }
 
-// cancelLoad drops the load of a request.
+// cancelLoad drops the queued transfers of a request's load. A running transfer goes on, but finishLoad ignores its
+// result.
 func (t *cacheTiers) cancelLoad(row int32) {
 	l := t.loadByRow[row]
 	delete(t.loadByRow, row)
@@ -86,18 +87,13 @@ func (t *cacheTiers) publishLoaded(in *Instance, load *fetch.Load, nowMs float64
 			t.metaStore.Keep(load.Target, load.Hashes, s.From, to, nowMs)
 		}
 		if s.Tier() > tier.Store {
-			t.queueStoreWrite(load.Target, storeWrite{
-				atMs:   nowMs,
-				hashes: load.Hashes,
-				from:   s.From,
-				to:     to,
-			})
+			t.queueStoreWrite(load.Target, storeWrite{atMs: nowMs, hashes: load.Hashes, from: s.From, to: to})
 		}
 	}
 	t.markResumable(load.Target, load.Hashes, load.ToBlock, nowMs)
 }
 
-// recordLoad records a load, for which its request has waited outside the batch, in the request's row.
+// recordLoad records a load in its request's row. waitMs is how long the request has waited outside the batch.
 func (t *cacheTiers) recordLoad(l *fetch.Load, waitMs float64) {
 	row := t.ledger.Row(l.Row)
 	row.Tiers.RemoteStale += l.Stale
@@ -130,7 +126,6 @@ func (t *cacheTiers) recordAdmission(rowID int32, row *metrics.Row, blockSize in
 	counts.Miss = row.InputTokens/blockSize - counts.Found()
 }
 
-// initTierCounts starts the counts of a row with the blocks that were in device memory.
 func initTierCounts(counts *metrics.Tiers, gpuHits int32) {
 	for source := range tier.Count {
 		*counts.From(source) = 0
@@ -139,8 +134,8 @@ func initTierCounts(counts *metrics.Tiers, gpuHits int32) {
 }
 
 // alreadyArrived counts the leading blocks of a source that need no transfer, because they have reached the target's
-// GPU since the load began. For a prefetch, the host memory counts too. afterScheduling says that the instances have
-// scheduled at nowMs.
+// GPU since the load began. For a prefetch, the host memory counts too. With SeparateLoads the result is 0.
+// afterScheduling says that the instances have scheduled at nowMs.
 func (t *cacheTiers) alreadyArrived(l *fetch.Load, s kvcache.Source, nowMs float64, afterScheduling bool) int32 {
 	if t.Wires.SeparateLoads {
 		return 0

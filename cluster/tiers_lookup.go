@@ -11,7 +11,7 @@ import (
 // lowerTiers is what one rank sees of the tiers below its GPU, like the scheduler's side of a KV connector in
 // vLLM: Find is get_num_new_matched_tokens, and Begin is update_state_after_alloc.
 //
-// Begin and LoadInPass start what the last Find has found, so no other Find may come between.
+// Begin and LoadInPass load the blocks that the last Find has found, so no other Find may come between.
 type lowerTiers struct {
 	tiers    *cacheTiers
 	instance *Instance
@@ -35,14 +35,12 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 	if l.tiers.Remote { // without fetches between instances, only this instance's blocks matter
 		l.tiers.syncPromptBlocks(l.instance.timeline.nowMs, l.instance)
 	}
-	l.sources = l.tiers.metaStore.Find(
-		l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
+	l.sources = l.tiers.metaStore.Find(l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
 	if l.tiers.Remote && len(l.sources) > 0 {
 		// syncPromptBlocks skips the instances that only decode. They add no blocks, so a miss is certain, but they may
 		// have evicted the blocks of a hit. Syncing them all is costly, so it is done only to confirm a hit.
 		l.tiers.syncAllBlocks(l.instance.timeline.nowMs, l.instance)
-		l.sources = l.tiers.metaStore.Find(
-			l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
+		l.sources = l.tiers.metaStore.Find(l.sources[:0], &l.finder, hashes, from, limit, l.instance.timeline.nowMs)
 	}
 
 	if l.needsStoreLookup(row, from) {
@@ -54,7 +52,8 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 		return 0
 	}
 
-	// With sliding windows or Mamba states, a hit can end only at a resume point, where those are cached too.
+	// With sliding windows or Mamba states, a hit can end only at a resume point, where the windows and states are
+	// cached too.
 	if uncutEnd := endOf(l.sources); l.tiers.Wires.ResumeBlocks > 0 {
 		l.keepResumable(hashes)
 		l.resumeFromStore(hashes, max(from, endOf(l.sources)), limit)
@@ -183,14 +182,13 @@ func (l *lowerTiers) numCheaperSources() int {
 func (t *cacheTiers) loadMs(s kvcache.Source) float64 {
 	ms := t.network.Ms(s.Tier(), s.Blocks)
 	if s.Store { // a read must pass both the rank's link and the store's
-		return max(ms, t.stores.LatencyMs+
-			t.network.Bytes(s.Blocks)/(t.stores.TotalGBps*1e6))
+		return max(ms, t.stores.LatencyMs+t.network.Bytes(s.Blocks)/(t.stores.TotalGBps*1e6))
 	}
 	return ms
 }
 
-// beatsComputing reports whether ms is less than the prefill time of so many blocks. It is true if that time is
-// unknown.
+// beatsComputing reports whether ms is less than the time to prefill the given number of blocks. It is true if the
+// prefill time is unknown.
 func (t *cacheTiers) beatsComputing(ms float64, blocks int32) bool {
 	computeMs, ok := t.predictPrefillMs(int64(blocks) * int64(t.BlockSize))
 	return !ok || ms < computeMs

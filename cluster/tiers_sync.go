@@ -18,8 +18,8 @@ import (
 
 // blockFeed is an instance's side of the tiers: the source of its block events.
 type blockFeed struct {
-	ranks  []engine.Tiered // nil unless its blocks are watched
-	events engine.Effects  // buffer of its own, because events are also collected during Schedule
+	ranks  []engine.Tiered // nil unless the pool tracks cached blocks
+	events engine.Effects  // separate from Instance.effects, because events are also collected during Schedule
 	outbox eventOutbox     // KV events on their way to the router's index
 }
 
@@ -125,7 +125,8 @@ func (t *cacheTiers) syncInstancePrompts(i int, nowMs float64, asker *Instance) 
 	return untilMs
 }
 
-// syncInstance updates the blocks and KV events of an instance, and returns until when they stay as they are.
+// syncInstance updates the blocks and KV events of instance i, and returns the earliest time at which they may change
+// again.
 func (t *cacheTiers) syncInstance(i int, nowMs float64, asker *Instance) (untilMs float64) {
 	in := t.pool.instances[i]
 	switch in {
@@ -137,7 +138,7 @@ func (t *cacheTiers) syncInstance(i int, nowMs float64, asker *Instance) (untilM
 
 	t.err = cmp.Or(t.err, t.syncBlocks(in, nowMs, asker != nil && in.id < asker.id))
 	t.pool.needsPoll.add(i)
-	if in.timeline.schedulerDue { // a pass has just ended, so it must schedule in this round
+	if in.timeline.schedulerDue { // a pass has just ended, so the instance must schedule in this round
 		t.pool.markChanged(i)
 	}
 
@@ -165,8 +166,8 @@ func (t *cacheTiers) syncBlocks(in *Instance, nowMs float64, alsoSchedule bool) 
 	return err
 }
 
-// longestPrefix returns how many leading blocks of a prompt the pool can supply from its caches, and syncs only the
-// instances that this depends on. prefix is scratch space for each target's own prefix.
+// longestPrefix returns how many leading blocks of a prompt the pool can supply from its caches. It avoids syncing
+// instances that cannot change the result. prefixByTarget is scratch space.
 func (t *cacheTiers) longestPrefix(prefixByTarget []int32, hashes []uint64, limit int32, nowMs float64) int32 {
 	t.syncPromptBlocks(nowMs, nil)
 	poolPrefix := t.metaStore.Prefix(prefixByTarget, hashes, limit, nowMs) // these blocks may be on different instances

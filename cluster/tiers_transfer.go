@@ -12,7 +12,7 @@ type Wires struct {
 	BlockBytes  float64
 	HostGBps    float64 // host memory to device, per rank
 	RemoteGBps  float64 // between two instances
-	RemoteLatMs float64 // per fetched run
+	RemoteLatMs float64 // per fetched run of consecutive blocks
 	// ResumeBlocks is the size of a model's sliding windows and Mamba states, in blocks. If it is above 0, blocks hold
 	// only the full-attention layers. A load then also moves the windows and states, and must end where they were
 	// stored.
@@ -23,7 +23,7 @@ type Wires struct {
 
 // Transfer describes a started transfer of consecutive blocks into an instance.
 type Transfer struct {
-	Row, Instance int32 // the receiver; Instance and Source.Owner are instance × dp_size + rank
+	Row, Instance int32 // the receiving request and rank; Instance and Source.Owner are instance × dp_size + rank
 	Source        kvcache.Source
 	Moved         int32 // blocks transferred; fewer than requested if the owner has lost some
 	AskedMs       float64
@@ -41,11 +41,7 @@ func (t *cacheTiers) newNetwork(targets int, onStart func(*Transfer)) *fetch.Net
 		Arrived:    t.alreadyArrived,
 	}
 	network.Routes[tier.Host] = fetch.Route{GBps: w.HostGBps, Holds: fetch.Pinned}
-	network.Routes[tier.Remote] = fetch.Route{
-		GBps:      w.RemoteGBps,
-		LatencyMs: w.RemoteLatMs,
-		Holds:     t.stillHolds,
-	}
+	network.Routes[tier.Remote] = fetch.Route{GBps: w.RemoteGBps, LatencyMs: w.RemoteLatMs, Holds: t.stillHolds}
 	if t.stores != nil {
 		network.Routes[tier.Store] = t.storeRoute()
 	}

@@ -25,8 +25,8 @@ func (s idSet) remove(i int) {
 	}
 }
 
-// firstFrom returns the first member that is at least i, or −1. A loop over it also sees the higher ids that the loop
-// adds.
+// firstFrom returns the first member that is at least i, or −1. A loop that iterates with firstFrom also visits higher
+// ids that are added during the loop.
 func (s idSet) firstFrom(i int) int {
 	mask := ^uint64(0) << (i & 63) // hides the ids below i in the first word
 	for word := i >> 6; word < len(s); word++ {
@@ -116,13 +116,13 @@ func (s *staleTracker) refreshStale(nowMs float64, read func(i int) (untilMs flo
 	}
 }
 
-// markFresh records a reading of an instance.
+// markFresh records that instance i has just been read, and that the reading expires at untilMs.
 func (s *staleTracker) markFresh(i int, untilMs float64) {
 	s.untilMs.set(i, untilMs)
 	s.changedIDs.remove(i)
 }
 
-// isFresh reports whether the last reading of an instance still holds.
+// isFresh reports whether the last reading of an instance is still valid.
 func (s *staleTracker) isFresh(i int, nowMs float64) bool {
 	return !s.changedIDs.has(i) && nowMs < s.untilMs.at(i)
 }

@@ -18,7 +18,7 @@ type timeline struct {
 	maxInFlight     int
 	numScheduled    int
 	numCompleted    int
-	afterLastSingle int             // the pass after the last one that was added singly; later ones are stretches
+	afterLastSingle int             // 1 + the number of the last pass from addPass; later passes belong to stretches
 	passLog         metrics.PassLog // the end of each scheduled pass
 	endMs           float64         // end of the last scheduled pass
 	pipeline        *pipeline       // pipeline parallelism; nil if passes do not overlap
@@ -83,8 +83,8 @@ func (t *timeline) markBusy() (startMs float64) {
 	return t.endMs
 }
 
-// addPass appends a pass that is scheduled now, and returns its start. continued counts its output tokens whose request
-// also got one in the previous pass, from which the log derives inter-token latencies.
+// addPass appends a pass that is scheduled now, and returns its start. continued is the number of requests that get a
+// token in both this pass and the previous one; the pass log derives inter-token latencies from it.
 func (t *timeline) addPass(cost latency.Duration, continued int) (startMs float64) {
 	lastMs := t.endMs
 	startMs = t.markBusy()
@@ -137,7 +137,7 @@ func (t *timeline) toEndTimes(startMs float64, passes []float64) {
 	}
 }
 
-// hang stops everything for ms from nowMs on.
+// hang delays the passes in flight by ms, and lets no pass start before nowMs + ms.
 func (t *timeline) hang(nowMs, ms float64) {
 	t.hangEndMs = nowMs + ms
 	if t.inFlight() > 0 {

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// transitQueue holds routed requests that the router's probes or the front end still delay. It is a binary heap by
-// (due time, row).
+// transitQueue holds routed requests that the router's probes, the front end or image preprocessing still delay. It is
+// a binary heap by (due time, row).
 type transitQueue []delayedRequest
 
 // delayedRequest is a request that reaches its instance at dueMs.
@@ -20,10 +20,7 @@ type delayedRequest struct {
 }
 
 func (d *delayedRequest) compare(other *delayedRequest) int {
-	return cmp.Or(
-		cmp.Compare(d.dueMs, other.dueMs),
-		cmp.Compare(d.request.Row, other.request.Row),
-	)
+	return cmp.Or(cmp.Compare(d.dueMs, other.dueMs), cmp.Compare(d.request.Row, other.request.Row))
 }
 
 func (q *transitQueue) push(delayed delayedRequest) {
@@ -67,7 +64,6 @@ func (q *transitQueue) remove(row int32) (delayed delayedRequest, ok bool) {
 	return delayed, ok
 }
 
-// removeFunc removes the matching requests.
 func (q *transitQueue) removeFunc(matches func(delayedRequest) bool) {
 	before := len(*q)
 	*q = slices.DeleteFunc(*q, matches)

@@ -2,8 +2,10 @@ package cluster
 
 // waitingPrompts sums the prompts of the requests that wait in an engine, for scaling policies.
 type waitingPrompts struct {
-	byRow                  map[int32]waitingPrompt
-	tokens, reservedTokens int64 // of all, and of those that count as Reserved in a fleet.Instance
+	byRow map[int32]waitingPrompt
+
+	// reservedTokens is the part of tokens whose requests count as Reserved in a fleet.Instance.
+	tokens, reservedTokens int64
 }
 
 type waitingPrompt struct {

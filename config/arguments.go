@@ -32,7 +32,7 @@ func (s *Sources) AddFiles(paths ...string) error {
 	return nil
 }
 
-// pipeAdvice follows the error about a pipe that may hold a trace.
+// pipeAdvice is the remedy for errors about a pipe that may hold a trace.
 const pipeAdvice = "Put --trace before a pipe that holds a trace, since a pipe is otherwise read as a configuration."
 
 // isPipe reports whether path names something that can be read only once.
@@ -68,7 +68,7 @@ func isConfiguration(path string) bool {
 		return true
 	}
 
-	// A run.json counts even if it cannot be read here.
+	// A file named run.json is a configuration even if it cannot be read here.
 	text, err := readFile(path)
 	if err != nil || isYAML {
 		return (isYAML && !blisTraceHeader.Match(text)) || filepath.Base(path) == rundir.InfoFile
@@ -76,6 +76,8 @@ func isConfiguration(path string) bool {
 	return startsLikeConfiguration(text)
 }
 
+// startsLikeConfiguration reports whether text is empty or an empty mapping, is a run.json, or begins with a top-level
+// key of the configuration.
 func startsLikeConfiguration(text []byte) bool {
 	m := firstKey.FindSubmatch(text)
 	if m == nil {

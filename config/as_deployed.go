@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// AsDeployed returns b without the arguments that change the servers or the router of [Base.Fleet]. Those
-// that say what its text leaves open stay, and so do the GPU and the number of instances.
+// AsDeployed returns b without the arguments that change the servers or the router of [Base.Fleet]. It keeps the
+// arguments that supply what the fleet's commands or files leave open, as well as the GPU and the number of instances.
 func (b *Base) AsDeployed() (*Base, error) {
 	if b.config.userServers.fleet == nil {
 		return b, nil
@@ -72,7 +72,8 @@ func withinAny(key string, sections ...string) bool {
 	return slices.ContainsFunc(sections, func(section string) bool { return keys.Within(key, section) })
 }
 
-// optionalSection returns the section around a key whose mere presence turns something on, or "".
+// optionalSection returns the section that contains key, if the mere presence of that section turns a feature on.
+// Otherwise it returns "".
 func optionalSection(key string) string {
 	for _, section := range []string{"engine.speculative", servercmd.StoreKey} {
 		if keys.Within(key, section) {
@@ -92,13 +93,14 @@ func commonKey(role, key string) string {
 	return key
 }
 
-// needsOtherFlags reports whether the servers or the router would have to be started differently for a key, which is
-// set in the configuration or in extraValues.
+// needsOtherFlags reports whether the key at path would require the servers or the router to be started with other
+// flags. The key's value comes from the configuration or from extraValues.
 func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.RawMessage) bool {
 	return slices.ContainsFunc(s.fleet.Pools, func(serverPool servercmd.Pool) bool {
 		key, command := commonKey(serverPool.Role, path), serverPool.Command()
 		section := optionalSection(key)
-		if section == "" && keys.Within(key, "cluster.cache") { // they describe tiers, if the servers have any
+		// These keys only describe the servers' cache tiers. If the servers have no tiers, the keys would add one.
+		if section == "" && keys.Within(key, "cluster.cache") {
 			section = "cluster.cache"
 		}
 
@@ -128,8 +130,8 @@ func (s serverKeySync) needsOtherFlags(path string, extraValues map[string]json.
 	})
 }
 
-// showsRouter reports whether the fleet's text says how requests reach the servers of a pool. A single
-// command does not, unless it balances its own ranks. Nor do a deployment's files without a router, which often
+// showsRouter reports whether the fleet's commands or files say how requests reach the servers of a pool. A single
+// command does not, unless it balances its own ranks. Nor does a deployment without a router, because the router often
 // lives in other files.
 func (s serverKeySync) showsRouter(p servercmd.Pool) bool {
 	if s.config.Cluster.Router.Mode == routing.Program {
@@ -146,7 +148,8 @@ func (s serverKeySync) showsRouter(p servercmd.Pool) bool {
 	return p.Servers > 0 || p.Command().BalancesRanks()
 }
 
-// leavesOpen reports whether a command has something for a key that could not be read.
+// leavesOpen reports whether the command's value for a key is unknown: its flag is unreadable or unmodelled, or the key
+// describes a model that is unknown or only inferred.
 func (s serverKeySync) leavesOpen(command *servercmd.Command, key string) bool {
 	var unreadKeys []string
 	for _, g := range command.Gaps() {

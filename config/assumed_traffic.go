@@ -17,12 +17,12 @@ import (
 
 const spreadKey = "trace.spread"
 
-// isAssumed reports whether any key describes traffic by its means.
+// isAssumed reports whether the traffic is assumed: described by mean values, such as trace.input, instead of a trace.
 func (t *Trace) isAssumed() bool {
 	return cmp.Or(t.Input, t.Output, t.Cached, t.Spread, t.PauseS) != nil
 }
 
-// firstAssumedKey returns the first key that is set among those that describe traffic by its means.
+// firstAssumedKey returns the first key of assumed traffic that is set.
 func (t *Trace) firstAssumedKey() usererr.Sibling {
 	switch {
 	case t.Input != nil:
@@ -66,7 +66,8 @@ func (t *Trace) checkAssumed() error {
 	return t.assumedTraffic(0).Validate()
 }
 
-// assumedTraffic returns the assumed traffic of calls that fit a context, which is 0 if there is no limit.
+// assumedTraffic returns the traffic that the keys describe. Unless trace.context is set, calls are limited to
+// contextTokens, where 0 means no limit.
 func (t *Trace) assumedTraffic(contextTokens int) *frommeans.Traffic {
 	return &frommeans.Traffic{
 		Input:        *t.Input,
@@ -79,8 +80,8 @@ func (t *Trace) assumedTraffic(contextTokens int) *frommeans.Traffic {
 	}
 }
 
-// assumedTraffic returns the assumed traffic of a configuration whose section trace is valid, or nil if it has
-// a trace. The longest call fits the pool with the longest context.
+// assumedTraffic returns the assumed traffic, or nil if the calls come from a trace or from a server's clients. The
+// trace section must be valid. By default, the longest call fits the pool with the longest context.
 func (c *Config) assumedTraffic() *frommeans.Traffic {
 	if c.isServing || !c.Trace.isAssumed() {
 		return nil
@@ -115,7 +116,7 @@ func (c *Config) needsUsualDuration() bool {
 	return hasLimit || hasAutoscaler || len(c.Cluster.Faults) > 0
 }
 
-// longestContext returns the maximum number of tokens that a call may have in any pool, or 0 if there is no limit.
+// longestContext returns the largest context length among the pools, in tokens, or 0 if some pool has no known limit.
 func (c *Config) longestContext() (longest int) {
 	for _, p := range c.pools() {
 		contextTokens := 0
@@ -124,7 +125,7 @@ func (c *Config) longestContext() (longest int) {
 		} else if p.Latency.Positions > 0 {
 			contextTokens = p.Latency.Positions
 		} else if p.Latency.ModelName != "" {
-			if m, err := c.loader.Model(p.Latency.ModelName); err == nil { // resolving the pool reports an unknown one
+			if m, err := c.loader.Model(p.Latency.ModelName); err == nil { // Resolve reports an unknown model
 				contextTokens = m.Positions
 			}
 		}
@@ -143,13 +144,11 @@ func (c *Config) checkTraffic() error {
 	if t == nil {
 		return nil
 	}
-	return errors.Join(
-		invalid.InSection("trace", t.Validate()),
-		frommeans.CheckLoad(&c.Arrival, c.Limits),
-	)
+	return errors.Join(invalid.InSection("trace", t.Validate()), frommeans.CheckLoad(&c.Arrival, c.Limits))
 }
 
-// sampleTraffic returns calls of assumed traffic. Each run samples its own, as many as its load needs.
+// sampleTraffic returns a sample of the calls of assumed traffic. A run samples again, to get as many calls as its load
+// needs.
 func (c *Config) sampleTraffic(t *frommeans.Traffic) (sample trace.Trace, err error) {
 	err = t.Validate()
 	if err == nil {
@@ -158,7 +157,7 @@ func (c *Config) sampleTraffic(t *frommeans.Traffic) (sample trace.Trace, err er
 	return sample, invalid.InSection("trace", err)
 }
 
-// trafficFindings names the keys for reading a trace that assumed traffic leaves without effect.
+// trafficFindings reports the keys for reading a trace, which have no effect if the traffic is assumed.
 func (c *Config) trafficFindings() (findings metrics.Findings) {
 	if c.assumedTraffic() == nil {
 		return nil

@@ -59,8 +59,8 @@ func (r *fleetReader) readAutoscaler(poolIndex int, autoscaler *manifest.Autosca
 
 // autoscalerObstacle returns the reason why a pool's autoscaler cannot be simulated, or nil.
 func (r *fleetReader) autoscalerObstacle(poolIndex int, autoscaler *manifest.Autoscaler) error {
-	// Without a model, the data-parallel ranks of an MoE model may count as engines. For the Planner they
-	// must not, because [Config.settlePlanner] checks those ranks later.
+	// Without a model, Translate may count the data-parallel ranks of an MoE model as separate engines. The Planner
+	// must not be ruled out for that reason, because [Config.settlePlanner] checks its ranks later.
 	var model *arch.Model
 	if autoscaler.IsPlanner {
 		model, _ = r.config.loader.Model(r.finalConfig.Latency.ModelName)
@@ -86,7 +86,8 @@ func (r *fleetReader) configReplacesAutoscaler(role string, autoscaler *manifest
 	return autoscaler.IsPlanner && hasAutoscaler(r.config.pools(), scalingPolicyKey)
 }
 
-// fixedFleetNote takes an autoscaler's place in the files, the reason why it is not simulated, and a remedy.
+// fixedFleetNote is a format. Its arguments are the autoscaler's location, the reason why it is not simulated, and a
+// remedy.
 const fixedFleetNote = "An autoscaler controls the number of servers (%s), but this run has a fixed number, because %v: %s."
 
 // isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].
@@ -101,8 +102,8 @@ func hasAutoscaler(pools []*pool, policyKey string) bool {
 	})
 }
 
-// dropOverriddenAutoscaler resets the scaling keys that a deployment's files have set, if the key that the user has
-// assigned fixes the size of their pool or names another policy.
+// dropOverriddenAutoscaler resets the scaling keys that a deployment's files have set for a pool, if assignedKey sets
+// that pool's size or scaling policy. They stay if the user only restates the Planner.
 func (s serverKeySync) dropOverriddenAutoscaler(assignedKey string) {
 	role, sizesPool := roleSizedBy(assignedKey)
 	if !sizesPool || s.commandRecord == nil || s.config.restatesPlanner() {
@@ -130,13 +131,13 @@ func roleSizedBy(key string) (string, bool) {
 	return "", false
 }
 
-// dropAutoscalerNotes drops the notes on autoscalers if the section that a search has cleared is cluster.scaling.
+// dropAutoscalerNotes drops the notes on autoscalers if clearedSection is cluster.scaling.
 func (s serverKeySync) dropAutoscalerNotes(clearedSection string) {
 	if s.commandRecord == nil || clearedSection != "cluster.scaling" {
 		return
 	}
 
-	// Other copies of the configuration share the command and its notes.
+	// Other copies of the configuration share the record and its notes.
 	s.commandRecord = new(*s.commandRecord)
 	s.commandRecord.Notes = maps.Clone(s.commandRecord.Notes)
 	maps.DeleteFunc(s.commandRecord.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })

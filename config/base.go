@@ -49,7 +49,8 @@ func (b *Base) clone() *Base {
 	return &Base{c}
 }
 
-// With returns a copy of b with the assignments applied. It reports what [LoadBase] does.
+// With returns a copy of b with the assignments applied. Like [LoadBase], it reports unknown keys and values of a wrong
+// type.
 func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	next := b.clone()
 	cfg := next.config
@@ -91,7 +92,8 @@ func (b *Base) Without(paths ...string) *Base {
 	return next
 }
 
-// WithoutTerms returns a copy of b in which a correction has only its factor.
+// WithoutTerms returns a copy of b in which a correction from reprise fit applies only its overall factor. Its separate
+// terms are set to 1.
 func (b *Base) WithoutTerms() *Base {
 	next := b.clone()
 	next.config.loader = &predict.Loader{FactorOnly: true}
@@ -101,10 +103,11 @@ func (b *Base) WithoutTerms() *Base {
 // Written returns the values as they were written, with nothing derived. The caller must not modify them.
 func (b *Base) Written() *Config { return b.config }
 
-// Loader returns what reads the GPUs and models for b and all that is derived from it.
+// Loader returns the loader of GPUs and models that b shares with the configurations derived from it.
 func (b *Base) Loader() *predict.Loader { return b.config.loader }
 
-// NameOf returns the name of a key in a message: its flag if that set it, and otherwise the key.
+// NameOf returns the name of a key in a message: the key's own flag if the user set it by that flag, and otherwise the
+// key.
 func (b *Base) NameOf(key string) string { return b.config.nameOf(key) }
 
 func (c *Config) nameOf(key string) string {
@@ -117,8 +120,8 @@ func (c *Config) nameOf(key string) string {
 // Mentions reports whether a key, or one below it, is set.
 func (b *Base) Mentions(key string) bool { return b.config.keyTracker.Mentions(key) }
 
-// Fixes reports whether the user chose a key. A server's command line only supplies defaults, and a
-// run.json also lists the keys that nobody chose.
+// Fixes reports whether the user chose a key's value. Values from a server's command line do not count, because they
+// are only defaults. Nor do the default values in a run.json, which lists every key.
 func (b *Base) Fixes(key string) bool {
 	c := b.config
 	if !b.Mentions(key) || c.isFromServer(key) {
@@ -127,14 +130,11 @@ func (b *Base) Fixes(key string) bool {
 
 	within := func(other string) bool { return keys.Within(other, key) }
 	return c.storedRun == nil ||
-		slices.ContainsFunc(
-			slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)),
-			within,
-		)
+		slices.ContainsFunc(slices.Concat(c.keyTracker.Overrides(), keys.Diff(new(Defaults()), c)), within)
 }
 
-// Given lists the keys to which the user gave another value than the default, in arguments and in a
-// file. A list stands for its items. What a server's command line sets is not among them.
+// Given lists the keys to which the user gave another value than the default, in arguments and in a file. Keys inside a
+// list are reported by the list's key. Keys from a server's command line are left out.
 func (b *Base) Given() (inArguments, inFile []string) {
 	changed := keys.Diff(new(Defaults()), b.config)
 	for _, l := range b.Leaves() {
@@ -155,10 +155,10 @@ func (b *Base) Given() (inArguments, inFile []string) {
 	return slices.Compact(inArguments), slices.Compact(inFile)
 }
 
-// listItemSuffix matches the end of a key from the number of an item on.
+// listItemSuffix matches a list index and the rest of the key after it.
 var listItemSuffix = regexp.MustCompile(`\.\d+(\..*)?$`)
 
-// Changes lists the keys that [Base.With] has set since b was made from an earlier one, with their values.
+// Changes lists the keys that [Base.With] has set since b was derived from the given Base, with their values.
 func (b *Base) Changes(earlier *Base) []keys.Leaf {
 	return slices.DeleteFunc(b.config.keyTracker.Leaves(), func(l keys.Leaf) bool {
 		newOrigin, _ := b.config.keyTracker.Written(l.Path)
@@ -179,12 +179,8 @@ func (b *Base) Leaves() []keys.Leaf {
 		replacesVersion := l.Path == deploy.AsyncKey &&
 			(support.SchedulesSynchronously(b.config.userServers.Version, "") ||
 				support.SchedulesSynchronously("", b.config.Latency.Engine))
-		if b.config.storedRun == nil ||
-			!known ||
-			replacesFlag ||
-			replacesVersion ||
-			slices.Contains(derivableKeys, l.Path) ||
-			b.config.isHostRate(l.Path) {
+		if b.config.storedRun == nil || !known || replacesFlag || replacesVersion ||
+			slices.Contains(derivableKeys, l.Path) || b.config.isHostRate(l.Path) {
 			return false
 		}
 
@@ -193,7 +189,7 @@ func (b *Base) Leaves() []keys.Leaf {
 	})
 }
 
-// YAML returns the configuration as a file in dir.
+// YAML returns the text of a configuration file, with paths relative to dir.
 func (b *Base) YAML(dir string) []byte {
 	moved := b.clone()
 	moved.config.relocatePaths(dir)
@@ -221,7 +217,7 @@ func (b *Base) OpenTrace() (trace.Trace, error) {
 	return t, c.locateErrors(err)
 }
 
-// CheckSLA reports the invalid keys of the section sla, which must be there.
+// CheckSLA reports the invalid keys of the sla section, which must not be nil.
 func (b *Base) CheckSLA() error {
 	return b.config.locateErrors(invalid.InSection("sla", b.config.SLA.Validate()))
 }
@@ -235,7 +231,7 @@ func (b *Base) Resolve() (Point, error) {
 	return Point{c}, c.resolveAndReport()
 }
 
-// Explain gives an error of a run the keys at fault, and the places where they were set.
+// Explain adds to the error of a run the keys that caused it, and the places where they were set.
 func (p Point) Explain(err error) error { return p.explainRunError(err) }
 
 // Sections returns for each pool the section with its own keys, such as cluster or cluster.prefill.
@@ -246,11 +242,11 @@ func (p Point) Sections() (sections []string) {
 	return sections
 }
 
-// Identity returns the resolved configuration as JSON, with what content returns in place of each path
-// of a file that it reads.
+// Identity returns the resolved configuration as JSON. The path of each input file is replaced by content(path), and
+// trace.path is left out.
 func (p Point) Identity(content func(path string) (string, error)) (text []byte, err error) {
 	c := keys.Copy(*p.Config)
-	c.Trace.Path = nil // the reader has the digest of the trace
+	c.Trace.Path = nil // the trace has its own digest
 	for _, f := range c.filesToRead() {
 		*f.path, err = content(*f.path)
 		if err != nil {

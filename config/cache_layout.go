@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-// ungroupedEngine is an engine of a run that had no KV cache groups. If its model has windows or states, its
-// blocks were those of the scheme capacity.Reserved.
+// ungroupedEngine is an engine of a stored run that had no KV cache groups. If its model has sliding-window or Mamba
+// layers, its blocks were counted by the scheme capacity.Reserved.
 type ungroupedEngine struct {
 	engine  engine.Settings
 	latency latency.Settings
@@ -32,9 +32,10 @@ func (u *ungroupedEngine) cacheBytes(current *deploy.Deployment) float64 {
 	return cmp.Or(stored.Memory.Reserved, stored.Memory).Bytes(u.engine.NumGPUBlocks)
 }
 
-// convertLegacyBlocks deals with a number of KV blocks that was not derived, for a model with a cache layout.
-// A number from a run without groups keeps its bytes. Any other may be as old, and gets a finding.
-// old is the engine of such a run, or nil.
+// convertLegacyBlocks handles a number of KV blocks that was not derived, for a model with a cache layout. A number
+// from a stored run without KV cache groups is converted so that the cache keeps its size in bytes. A number from
+// elsewhere may also be meant for an earlier version, so it gets a finding if it looks too small. The parameter old is
+// the engine of such a stored run, or nil.
 func (c *Config) convertLegacyBlocks(derived *derivedEngine, old *ungroupedEngine, repeated bool) {
 	engineCfg := &c.Engine
 	repeatsUngrouped := old != nil && repeated
@@ -42,7 +43,8 @@ func (c *Config) convertLegacyBlocks(derived *derivedEngine, old *ungroupedEngin
 		return
 	}
 
-	if repeatsUngrouped && engineCfg.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
+	// The repeated run keeps the approximation that these rules had.
+	if repeatsUngrouped && engineCfg.Rules == "sglang-0.5" {
 		engineCfg.Layout = nil
 		derived.Engine.Layout = nil
 		derived.Memory = cmp.Or(derived.Memory.Reserved, derived.Memory)
@@ -53,13 +55,16 @@ func (c *Config) convertLegacyBlocks(derived *derivedEngine, old *ungroupedEngin
 	overridden := slices.ContainsFunc(c.keyTracker.Overrides(), func(key string) bool {
 		return strings.HasSuffix(key, "num_gpu_blocks")
 	})
-	if engineCfg.Layout.States > 0 && engineCfg.NumGPUBlocks <= memory.Blocks { // SGLang's pages never included the states
+
+	// SGLang's pages never included the Mamba states, so their number means what it always did.
+	if engineCfg.Layout.States > 0 && engineCfg.NumGPUBlocks <= memory.Blocks {
 		return
 	}
 
 	if bytes := old.cacheBytes(&derived.Deployment); bytes > 0 && !overridden {
 		blocks := max(2, int((bytes-memory.States)/memory.BlockBytes))
-		if engineCfg.NumGPUBlocks == old.engine.NumGPUBlocks || engineCfg.NumGPUBlocks == blocks { // Resolve may run again
+		// The number is already converted if Resolve has run before.
+		if engineCfg.NumGPUBlocks == old.engine.NumGPUBlocks || engineCfg.NumGPUBlocks == blocks {
 			engineCfg.NumGPUBlocks = blocks
 			derived.Engine.NumGPUBlocks = blocks
 			derived.notes.Findings.Add("converted_blocks",
@@ -69,7 +74,8 @@ func (c *Config) convertLegacyBlocks(derived *derivedEngine, old *ungroupedEngin
 		}
 	}
 
-	if !engineCfg.Layout.Grouped() || engineCfg.NumGPUBlocks >= memory.Blocks-memory.Blocks/10 { // about as many as a real server has
+	// A number within 10 % of what fits is probably that of a real server.
+	if !engineCfg.Layout.Grouped() || engineCfg.NumGPUBlocks >= memory.Blocks-memory.Blocks/10 {
 		return
 	}
 
@@ -77,8 +83,7 @@ func (c *Config) convertLegacyBlocks(derived *derivedEngine, old *ungroupedEngin
 	// until the states fitted.
 	legacyMemory := memory.Reserved
 	for fewer := *engineCfg; legacyMemory.States > legacyMemory.Cache &&
-		fewer.MaxNumSeqs > 1 &&
-		!c.isSet("engine.max_num_seqs"); {
+		fewer.MaxNumSeqs > 1 && !c.isSet("engine.max_num_seqs"); {
 		fewer.MaxNumSeqs /= 2
 		withFewer, _ := derived.MemoryUnder(fewer)
 		legacyMemory = withFewer.Reserved
@@ -88,6 +93,7 @@ func (c *Config) convertLegacyBlocks(derived *derivedEngine, old *ungroupedEngin
 	if equivalentBlocks := int(bytes / memory.BlockBytes); equivalentBlocks > engineCfg.NumGPUBlocks {
 		derived.notes.Findings.Add("hybrid_blocks",
 			"The %d KV blocks are %.1f GB and hold this model's sliding-window or Mamba layers too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
-			engineCfg.NumGPUBlocks, memory.Bytes(engineCfg.NumGPUBlocks)/1e9, bytes/1e9, min(equivalentBlocks, memory.Blocks))
+			engineCfg.NumGPUBlocks, memory.Bytes(engineCfg.NumGPUBlocks)/1e9,
+			bytes/1e9, min(equivalentBlocks, memory.Blocks))
 	}
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// The keys of the host memory whose defaults Resolve fills in.
+// The keys for the transfer rates of the host cache, which Resolve derives if they are unset.
 const (
 	hostRateKey  = "cluster.cache.l1_gbps"
 	storeRateKey = "cluster.cache.l1_store_gbps"
 )
 
-// deriveHostRates fills in the rates of a host memory that the user has not set. If the pools differ,
-// the configuration shows the first one's.
+// deriveHostRates fills in the transfer rates of the host cache that the user has not set. If the pools differ, the
+// configuration shows the first pool's rate.
 func (c *Config) deriveHostRates() {
 	cache, pools := &c.Cluster.Cache, c.pools()
 	if !cache.Host() || len(pools) == 0 {
@@ -36,20 +36,20 @@ func (c *Config) deriveHostRates() {
 	}
 }
 
-// keepHostRates makes a stored run keep the rates of its host memory. derived lists its derived keys.
-// A run with such a list and without l1_store_gbps stored at the rate of its loads; older ones stored in
-// the background.
+// keepHostRates makes a stored run keep the transfer rates of its host cache, given the run's list of derived keys. A
+// run that has such a list but no l1_store_gbps wrote blocks at the same rate as it loaded them. Older runs wrote them
+// in the background.
 func (c *Config) keepHostRates(derived []string) {
 	switch cache := &c.Cluster.Cache; {
-	case !cache.Host() && cache.L1GBps == cluster.CacheDefaults().L1GBps: // it had no rate in use
+	case !cache.Host() && cache.L1GBps == cluster.CacheDefaults().L1GBps: // the run never used the rate
 		c.keyTracker.Forget(hostRateKey)
 	case cache.Host() && derived != nil && !c.isSet(storeRateKey):
 		c.keyTracker.Mark(storeRateKey, c.storedRun.origin())
 	}
 }
 
-// resizeHostCache makes a host cache that the user's servers have for each GPU follow the GPUs of an instance,
-// after a key was assigned that may change them. Pools share one size, which is the prefill pool's.
+// resizeHostCache recomputes the size of a host cache that the user's servers configure per GPU, if assignedKey may
+// have changed the number of GPUs per instance. Pools share one size, which is the prefill pool's.
 func (s serverKeySync) resizeHostCache(assignedKey string) {
 	parallelKeys := []string{tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel}
 	_, _, common := tunable.Split(assignedKey)
@@ -74,13 +74,13 @@ func (s serverKeySync) resizeHostCache(assignedKey string) {
 	}
 }
 
-// isHostRate reports whether a key is a rate of the host memory that would be derived if it were unset.
+// isHostRate reports whether a key is a rate of the host cache that would be derived if it were unset.
 func (c *Config) isHostRate(key string) bool {
 	return c.Cluster.Cache.Host() && (key == hostRateKey || key == storeRateKey)
 }
 
-// CacheTier is the capacity of a cache tier including the tiers above it. A tier that is written through
-// also holds their blocks.
+// CacheTier is the capacity of a cache tier together with the tiers above it. A write-through tier duplicates the
+// blocks of those tiers, so they count only once.
 type CacheTier struct {
 	Name   string
 	Tokens int
@@ -101,7 +101,6 @@ func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
 		e := &p.deployment().Engine
 		gpuTokens := e.Layout.Tokens(e.NumGPUBlocks*e.DPSize, e.BlockSize)
 		hostTokens := p.hostBlocks() * e.DPSize * e.BlockSize
-
 		// A write-back tier adds to the GPU's capacity, while a write-through tier duplicates the GPU's blocks.
 		if c.Cluster.Cache.WritesBack() {
 			hostTokens += gpuTokens
@@ -148,8 +147,7 @@ func (p *pool) storeTokens() int {
 	}
 
 	baseBlocks, perInstance := run.StoreBlocks(p.deployment(), s)
-	stores := math.Ceil(float64(p.numInstances) /
-		float64(*cmp.Or(s.SharedBy, &p.numInstances)))
+	stores := math.Ceil(float64(p.numInstances) / float64(*cmp.Or(s.SharedBy, &p.numInstances)))
 	blocks := float64(stores*baseBlocks) + float64(float64(p.numInstances)*perInstance)
 	return int(min(blocks*float64(p.deployment().Engine.BlockSize), 1<<53))
 }

@@ -79,12 +79,8 @@ func (c *Cluster) resolve() error {
 	p.Under("global_router", c.GlobalRouter.Validate())
 	p.Under("meta_store", c.MetaStore.Validate())
 	p.Under("cache", c.Cache.Validate())
-	p.Check(
-		c.OnUnroutable == unroutableRefuse || c.OnUnroutable == unroutableReject,
-		"on_unroutable",
-		c.OnUnroutable,
-		"refuse or reject",
-	)
+	p.Check(c.OnUnroutable == unroutableRefuse || c.OnUnroutable == unroutableReject,
+		"on_unroutable", c.OnUnroutable, "refuse or reject")
 	return p.Err()
 }
 
@@ -150,11 +146,8 @@ func (p *pool) checkTiers(enginesResolved bool) error {
 		{p.Cluster.Cache.Remote(), "cluster.cache.remote_gbps", float64(p.Cluster.Cache.RemoteGBps)},
 	} {
 		if tier.on && enginesResolved && p.Engine.KVCacheBytesPerToken == nil {
-			problems.Add(invalid.Setting(
-				tier.field,
-				tier.value,
-				needsTokenBytes("the time to load a block depends on it"),
-			))
+			problems.Add(invalid.Setting(tier.field, tier.value,
+				needsTokenBytes("the time to load a block depends on it")))
 		}
 		if tier.on && !p.Engine.EnablePrefixCaching && p.role != metrics.DecodePool {
 			needs := usererr.Needs(usererr.This, "prefix caching").Because("a cache tier holds only prefixes").

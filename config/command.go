@@ -32,26 +32,26 @@ const (
 	deploymentFlag = "--deployment"
 )
 
-// userServers is what is known of the user's servers besides their keys, and the number of GPUs that the user
-// has for them.
+// userServers holds what is known about the user's real servers apart from configuration keys, and the number of GPUs
+// that the user has.
 type userServers struct {
 	commandRecord *rundir.ServerCommand // nil unless keys came from a description of servers
 	sourceName    string                // the input that has the servers' commands
 	sourceKind    keys.Kind             // Server, File for a run.json, or Described
 	ownedGPUs     int                   // see [Sources].GPUs
-	fleet         *fleetcmd.Fleet       // their commands, or nil
+	fleet         *fleetcmd.Fleet       // the servers' commands, or nil
 	deployment    *manifest.Deployment  // the files of that fleet, or nil
 	serverFacts
 }
 
-// serverFacts are what a file keeps beside the commands.
+// serverFacts are the facts about the servers that a run.json or a correction stores with their commands.
 type serverFacts struct {
 	Engine  string                `json:"engine,omitempty"`
 	Version string                `json:"version,omitempty"`
 	Cache   *deploy.ObservedCache `json:"kv_cache,omitempty"`
 	// Overridden lists the keys of a stored command that the user has replaced, perhaps by their defaults.
 	Overridden []string `json:"overridden,omitempty"`
-	// AdviceByNote has the advice in the notes of the command. Copies of a configuration share the map.
+	// AdviceByNote maps the text of a note to the advice in it. Copies of a configuration share the map.
 	AdviceByNote map[string]advice.Advice `json:"advice,omitempty"`
 }
 
@@ -66,21 +66,19 @@ func (f *serverFacts) formatNote(format string, args ...any) string {
 	return note
 }
 
-// storedServers is [rundir.ServerCommand].Servers.
+// storedServers is the content of [rundir.ServerCommand].Servers.
 type storedServers struct {
 	serverFacts
 	Fleet *fleetcmd.Fleet `json:"fleet,omitempty"`
 }
 
-// recordToStore returns what a file keeps of the servers, or nil.
+// recordToStore returns the record of the servers for a run.json or a correction, or nil.
 func (s serverKeySync) recordToStore() *rundir.ServerCommand {
 	record := s.effectiveRecord()
 	if record != nil && s.Engine != "" {
 		facts := s.serverFacts
-		facts.Overridden = sortedSet(slices.Concat(
-			facts.Overridden,
-			lists.Filter(s.commandRecord.Keys, s.isOverridden),
-		))
+		facts.Overridden = sortedSet(slices.Concat(facts.Overridden,
+			lists.Filter(s.commandRecord.Keys, s.isOverridden)))
 
 		notes := slices.Concat(slices.Collect(maps.Values(record.Notes))...)
 		facts.AdviceByNote = maps.Clone(facts.AdviceByNote)
@@ -88,7 +86,7 @@ func (s serverKeySync) recordToStore() *rundir.ServerCommand {
 			return !slices.Contains(notes, note)
 		})
 
-		record.Servers, _ = json.Marshal(storedServers{facts, s.fleet}) // texts and finite numbers
+		record.Servers, _ = json.Marshal(storedServers{facts, s.fleet}) // strings and finite numbers cannot fail
 	}
 	return record
 }
@@ -105,9 +103,9 @@ func (s *userServers) restore(record *rundir.ServerCommand) (err error) {
 	return err
 }
 
-// serverKeySync keeps the keys of a configuration in step with the user's own servers. It sets the keys that their
-// commands or deployment files stand for, takes them back when an argument overrides them, and reports where the run
-// differs from those servers.
+// serverKeySync keeps the keys of a configuration in step with the user's own servers. It translates their commands or
+// deployment files into keys, unsets those keys when an argument overrides them, and reports where the run differs from
+// the servers.
 type serverKeySync struct {
 	*userServers
 	config *Config
@@ -126,8 +124,8 @@ func (c *Config) ServedName() string {
 // Fleet returns the commands of the user's servers, from whichever input has them, or nil.
 func (b *Base) Fleet() *fleetcmd.Fleet { return b.config.userServers.fleet }
 
-// applySources sets the keys that a server's command line or a deployment stands for. It runs before
-// the other arguments, which override it.
+// applySources sets keys from a server's command line or a deployment. It runs before the other arguments are applied,
+// so that they override these keys.
 func (s serverKeySync) applySources(sources *Sources) error {
 	switch deployed := len(sources.Deployments) > 0; {
 	case deployed && sources.ServerCommand != "":
@@ -146,7 +144,7 @@ func (s serverKeySync) applySources(sources *Sources) error {
 	return prefixWithFlag(commandFlag, s.applyCommand(sources))
 }
 
-// prefixWithFlag puts a flag before an error, unless that is nil. An error that begins with FILE:LINE needs none.
+// prefixWithFlag puts a flag before a non-nil error. Callers skip it for errors that begin with FILE:LINE.
 func prefixWithFlag(flag string, err error) error {
 	if err == nil {
 		return nil
@@ -194,7 +192,7 @@ func (c *Config) acceptsKey(key, engine string) bool {
 	return c.namesGPU() && (!c.isSet("latency.model") || c.loader.Takes(c.Latency, name))
 }
 
-// unsetCommandKeys takes back the keys that the server command of an earlier run set, since a new
+// unsetCommandKeys resets the keys that the server command of an earlier run set, since a new
 // command replaces it.
 func (s serverKeySync) unsetCommandKeys() {
 	if s.commandRecord == nil {
@@ -238,25 +236,20 @@ func (s serverKeySync) isOverridden(key string) bool {
 	_, exists := keys.Lookup(s.config, key)
 	origin, written := s.config.keyTracker.Written(key)
 	return !exists ||
-		(written && !slices.Contains(
-			[]keys.Kind{keys.File, keys.Server, keys.Described},
-			origin.Kind,
-		))
+		(written && !slices.Contains([]keys.Kind{keys.File, keys.Server, keys.Described}, origin.Kind))
 }
 
-// yieldToKey takes back or adjusts the servers' keys that an assigned key contradicts. With includePools, these include
-// the values of single pools, so that the assignment reaches all pools.
+// yieldToKey unsets or adjusts the servers' keys that assignedKey contradicts. With includePools, it also unsets the
+// values that the servers gave to single pools, so that the assignment reaches all pools.
 func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
-	if assignedKey == numInstancesKey && s.sourceKind == keys.Described { // [Config.applyDescriptions] decides on the pools
+	// For servers from a description, [Config.applyDescriptions] decides whether their pools remain.
+	if assignedKey == numInstancesKey && s.sourceKind == keys.Described {
 		return
 	}
 
 	for _, role := range poolRoles {
-		if key := poolKey(role, assignedKey); includePools &&
-			s.Engine != "" &&
-			key != assignedKey &&
-			s.config.isSet(key) &&
-			s.config.isFromServer(key) {
+		if key := poolKey(role, assignedKey); includePools && s.Engine != "" && key != assignedKey &&
+			s.config.isSet(key) && s.config.isFromServer(key) {
 			s.config.keyTracker.Forget(key)
 			s.config.resetValue(key)
 		}
@@ -272,10 +265,8 @@ func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 	}
 
 	// The logged size of a checkpoint does not hold for another model.
-	if assignedKey == tunable.Model &&
-		includePools &&
-		s.sourceKind != keys.Described &&
-		s.config.isFromServer(checkpointBytesKey) {
+	if assignedKey == tunable.Model && includePools &&
+		s.sourceKind != keys.Described && s.config.isFromServer(checkpointBytesKey) {
 		s.config.unsetKey(checkpointBytesKey)
 	}
 
@@ -283,8 +274,8 @@ func (s serverKeySync) yieldToKey(assignedKey string, includePools bool) {
 	s.resizeHostCache(assignedKey)
 }
 
-// blameUnmodelledFlags adds to a lack of memory all flags of the server command that the run does not model, since
-// any of them may save memory on the real server.
+// blameUnmodelledFlags adds the server command's unmodelled flags to an out-of-memory error, since any of them may save
+// memory on the real server.
 func (s serverKeySync) blameUnmodelledFlags(err error) error {
 	if !lacksMemory(err) || s.commandRecord == nil {
 		return err
@@ -309,7 +300,8 @@ func (s serverKeySync) blameUnmodelledFlags(err error) error {
 	return p.Err()
 }
 
-// unmodelledFlags lists the flags that set no key. Where only the value is unknown, it says which one runs instead.
+// unmodelledFlags lists the flags that set no key. For a known flag with an unknown value, the entry also names the
+// value that the run uses instead.
 func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
 	names := slices.Clone(s.commandRecord.Unmodelled)
 	for _, serverPool := range cmp.Or(s.fleet, &fleetcmd.Fleet{}).Pools {
@@ -325,17 +317,15 @@ func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
 			}
 
 			used, exists := keys.Lookup(pools[poolIndex].Config, servercmd.Key(command.Engine(), name))
-			names[i] = fmt.Sprintf("%s %.40q (it uses %s, and knows %s)",
-				flag,
-				command.Value(name),
-				cmp.Or(textIf(exists, used.String()), "the default"),
-				strings.Join(choices, ", "))
+			names[i] = fmt.Sprintf("%s %.40q (it uses %s, and knows %s)", flag, command.Value(name),
+				cmp.Or(textIf(exists, used.String()), "the default"), strings.Join(choices, ", "))
 		}
 	}
 	return names
 }
 
-// hasAdapters reports whether the servers run LoRA adapters: by vLLM's flag, by either of SGLang's, or by TensorRT-LLM's option.
+// hasAdapters reports whether the servers enable LoRA adapters, by a flag of vLLM or SGLang or by TensorRT-LLM's
+// option.
 func (s serverKeySync) hasAdapters() bool {
 	return s.commandRecord != nil && slices.ContainsFunc(s.commandRecord.Unmodelled, func(name string) bool {
 		return name == "--enable-lora" || name == "--lora-paths" || strings.Contains(name, "lora_config")

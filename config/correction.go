@@ -29,13 +29,13 @@ import (
 // hasCorrection reports whether the latency model is the roofline with a correction from reprise fit.
 func (c *Config) hasCorrection() bool { return c.loader.CorrectionOf(c.Latency) != nil }
 
-// storedDescription is [fit.Card].Description.
+// storedDescription is the content of [fit.Card].Description.
 type storedDescription struct {
 	Keys    map[string]json.RawMessage `json:"keys"`
 	Command *rundir.ServerCommand      `json:"server_command,omitempty"`
 }
 
-// describesServers reports whether a correction may hold a key.
+// describesServers reports whether a key may appear in a correction's description of the servers.
 func describesServers(key string) bool {
 	common := toCommonKey(key)
 	isCount := slices.ContainsFunc(poolRoles, func(role string) bool { return key == poolKey(role, numInstancesKey) })
@@ -45,8 +45,8 @@ func describesServers(key string) bool {
 	return isCount || (isOfServers && !isSection && !choosesLatencyModel)
 }
 
-// StoreIn gives a correction the description of the servers, without secrets. That is one server, or a prefill and
-// a decode pool; of several buckets, it is the first.
+// StoreIn writes the description of the servers into a correction, without secrets. The description covers one server,
+// or a prefill and a decode pool. If there are several buckets, it covers the first.
 func (b *Base) StoreIn(card *fit.Card) (err error) {
 	cfg := b.clone().config
 	servers := cfg.serverSync()
@@ -78,9 +78,9 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 		}
 	}
 
-	set := func(key string, value any) { stored.Keys[key], _ = json.Marshal(value) } // numbers and texts
+	set := func(key string, value any) { stored.Keys[key], _ = json.Marshal(value) } // numbers and strings cannot fail
 	set(tunable.Engine, card.Deployment.Backend)
-	set(rulesKey, card.Deployment.Rules) // the factor is relative to them
+	set(rulesKey, card.Deployment.Rules) // the correction's factor is relative to these rules
 	set(tunable.GPU, card.Settings.GPU)
 	set(tunable.Model, card.Settings.ModelName)
 
@@ -105,7 +105,7 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 		tunable.GPUMemoryUtilization: &limits.MemoryShare, tunable.MaxNumSeqs: &limits.Sequences,
 		tokenBudgetKey: &limits.BatchedTokens, tunable.MaxModelLen: &limits.Context,
 	} {
-		_ = json.Unmarshal(stored.Keys[key], field) // it stays zero unless it is stated
+		_ = json.Unmarshal(stored.Keys[key], field) // the field stays zero if the key is absent
 	}
 
 	stored.Command = servers.recordToStore()
@@ -113,8 +113,9 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 	return err
 }
 
-// correctionPaths returns the corrections with a description, by the section that names them: "", or that of a pool
-// with a dot. A run.json already has the keys of its own.
+// correctionPaths returns the paths of the corrections that describe their servers, by key prefix: "" for the common
+// section, or a pool's prefix such as "cluster.decode.". A correction named in a run.json is left out, because that
+// file already has the correction's keys.
 func (c *Config) correctionPaths() map[string]string {
 	paths := map[string]string{}
 	add := func(section string, l latency.Settings) {
@@ -126,7 +127,9 @@ func (c *Config) correctionPaths() map[string]string {
 	}
 
 	add("", c.Latency)
-	for _, l := range (&Config{Cluster: c.Cluster}).allLayers() { // a search calls this often, and origins are costly to copy
+
+	// This Config has no key tracker, which allLayers would copy. That is slow, and a search calls this often.
+	for _, l := range (&Config{Cluster: c.Cluster}).allLayers() {
 		if c.isSet(l.key+".latency.path") && l.Latency != nil {
 			add(l.key+".", latency.Settings{Model: "fitted", Path: l.Latency.Path})
 		}
@@ -138,12 +141,9 @@ func (c *Config) correctionPaths() map[string]string {
 func (c *Config) readCorrection(path string) *serverDescription {
 	var stored storedDescription
 	description := &serverDescription{sourceName: filepath.Base(path)}
-	err := jsonfield.UnmarshalText(
-		c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description,
-		&stored,
-	)
-	err = cmp.Or(err,
-		description.servers.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
+	err := jsonfield.UnmarshalText(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description,
+		&stored)
+	err = cmp.Or(err, description.servers.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
 
 	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
 		if !describesServers(key) || strings.ContainsAny(key, "=[]") {
@@ -166,9 +166,9 @@ var checkpointSpecificKeys = []string{
 	tunable.Model, checkpointBytesKey, tunable.Weights, "latency.linear_backend", tunable.KVCache,
 }
 
-// applicableSettings returns the part of a correction's description that holds beside the other inputs. The description
-// applies wherever the correction's factor does, and another model gets only its GPU. A command replaces the
-// description's flags, including those that the command omits.
+// applicableSettings returns the part of a correction's description that the other inputs leave in force. The
+// description applies wherever the correction's factor does. For a model of another shape, only the GPU applies. A
+// server command replaces the description's flags, including those that the command omits.
 func (c *Config) applicableSettings(description *serverDescription, section string, hasCommand bool) *serverDescription {
 	measuredModel := gjson.ParseBytes(description.valuesByKey[tunable.Model]).Str
 	configuredModel := cmp.Or(c.explicitValue(section+tunable.Model), c.Latency.ModelName, measuredModel)
@@ -188,8 +188,7 @@ func (c *Config) applicableSettings(description *serverDescription, section stri
 			return true
 		case !hasCommand && !report.hasAllArgs, common == rulesKey, common == tunable.Model:
 			return false
-		case hasCommand &&
-			keys.Within(common, "cluster") &&
+		case hasCommand && keys.Within(common, "cluster") &&
 			slices.Contains(description.servers.commandRecord.Keys, key):
 			return true
 		}
@@ -207,27 +206,23 @@ func (c *Config) applicableSettings(description *serverDescription, section stri
 		return isReplaced(key) || isLeftToReport || isOfOtherCheckpoint
 	})
 
-	// Beside a command, the defaults of an old measured version still hold, unless other keys decide the matter.
+	// Even with a command, the defaults of an old measured version apply, unless other keys supersede them.
 	utilization, isOld := servercmd.EarlierMemoryUtilization(description.servers.Engine, description.servers.Version)
-	if isOld && hasCommand && !c.isSet(rulesKey) &&
-		!c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
+	if isOld && hasCommand && !c.isSet(rulesKey) && !c.isSet(cacheBytesKey) && !c.isSet(tunable.Blocks) {
 		applicable.valuesByKey[utilization.Key] = json.RawMessage(utilization.Value)
 	}
 
-	model, _ := c.loader.Model(configuredModel) // Resolve reports an unknown one
+	model, _ := c.loader.Model(configuredModel) // Resolve reports an unknown model
 	caching, isOff := servercmd.EarlierCaching(description.servers.Engine, description.servers.Version, model)
-	if isOff &&
-		hasCommand &&
-		!c.isSet(rulesKey) &&
-		!c.isExplicit("cluster.cache") &&
+	if isOff && hasCommand && !c.isSet(rulesKey) && !c.isExplicit("cluster.cache") &&
 		description.valuesByKey[caching.Key] != nil {
 		applicable.valuesByKey[caching.Key] = json.RawMessage(caching.Value)
 	}
 	return applicable
 }
 
-// explicitDrafts returns the method and the number of draft tokens that the inputs above the descriptions set, or
-// zeros.
+// explicitDrafts returns the speculative decoding method and the number of draft tokens. Each is zero unless it is
+// explicit in the sense of [Config.isExplicit].
 func (c *Config) explicitDrafts() (method string, tokens int) {
 	if c.isExplicit(tunable.Drafts + ".num_speculative_tokens") {
 		tokens = c.Engine.Speculative.NumTokens
@@ -235,8 +230,8 @@ func (c *Config) explicitDrafts() (method string, tokens int) {
 	return c.explicitValue(tunable.Drafts + ".method"), tokens
 }
 
-// adaptAcceptance fits the acceptance rates in a part of a description to the explicit draft settings. They do not hold
-// for another method, and further draft tokens get the last rate.
+// adaptAcceptance adapts the acceptance rates in the applicable part of a description to the explicit draft settings.
+// The rates are dropped for another method, and additional draft tokens get the last rate.
 func (c *Config) adaptAcceptance(applicable, description *serverDescription) {
 	method, tokens := c.explicitDrafts()
 	for key, value := range applicable.valuesByKey {
@@ -255,13 +250,13 @@ func (c *Config) adaptAcceptance(applicable, description *serverDescription) {
 
 // ratesFor cuts or extends acceptance rates to a number of draft tokens.
 func ratesFor(tokens int, rates []float64) json.RawMessage {
-	tokens = min(tokens, 256) // validation later rejects so many
+	tokens = min(tokens, 256) // bounds the allocation; validation rejects so many tokens later
 	text, _ := json.Marshal(slices.Concat(rates, slices.Repeat(rates[len(rates)-1:], tokens))[:tokens])
 	return text
 }
 
-// adoptLegacyCorrection fills in what a correction without a description supplies, as up to version 0.7. That
-// depends on the layout of each pool. It returns the keys that it has filled in.
+// adoptLegacyCorrection fills in unset keys from a correction without a description, as written up to version 0.7.
+// Which keys apply depends on the pool's layout. It returns the adopted keys, apart from the GPU and the model.
 func (c *Config) adoptLegacyCorrection() (adopted []string) {
 	card := c.loader.CorrectionOf(c.Latency)
 	if card == nil || card.Description != nil {
@@ -292,17 +287,14 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 		}
 	}
 
-	// Without a model of its own, the configuration stands for the measured deployment.
+	// A configuration that names no model is taken to mean the measured deployment.
 	latencyCfg := &c.Latency
 	namesNoModel := latencyCfg.ModelName == ""
 	latencyCfg.GPU = cmp.Or(latencyCfg.GPU, measured.Latency.GPU)
 	latencyCfg.ModelName = cmp.Or(latencyCfg.ModelName, measured.Latency.ModelName)
 	adopt(namesNoModel, "engine", "backend tensor_parallel_size dp_size")
-	adopt(
-		namesNoModel && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel,
-		"engine",
-		"decode_context_parallel_size",
-	)
+	adopt(namesNoModel && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel,
+		"engine", "decode_context_parallel_size")
 	adopt(namesNoModel, "latency",
 		"pipeline_parallel_size expert_parallel_size enable_expert_parallel weights kv_cache_dtype")
 
@@ -332,7 +324,7 @@ func (c *Config) adoptLegacyCorrection() (adopted []string) {
 func (c *Config) compareModels(measured, named string) (sameShape, sameCheckpoint bool) {
 	sameFile := modelname.SameFile(measured, named)
 	measuredModel, err := c.loader.Model(measured)
-	if err != nil { // its file may lie elsewhere by now
+	if err != nil { // the measured model's file may have moved
 		return sameFile, sameFile
 	}
 

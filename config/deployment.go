@@ -30,7 +30,7 @@ func (b *Base) Deployment() *manifest.Deployment { return b.config.userServers.d
 // mappingLine matches a key of YAML or JSON at the top level, which no script has.
 var mappingLine = regexp.MustCompile(`(?m)^[\w.-]+:(\s|$)|\A\s*\{`)
 
-// applyDeployment sets the keys that manifests, compose files, a script or an engine's log stand for.
+// applyDeployment sets keys from manifests, compose files, a script or an engine's log.
 func (s serverKeySync) applyDeployment(sources *Sources) error {
 	var files []manifest.File
 	for _, path := range sources.Deployments {
@@ -46,10 +46,7 @@ func (s serverKeySync) applyDeployment(sources *Sources) error {
 
 	deployment, err := manifest.Read(files, sources.Workload)
 	// A single file that is no manifest may be a script that starts the servers.
-	if err != nil &&
-		len(files) == 1 &&
-		sources.Workload == "" &&
-		!mappingLine.Match(files[0].Text) {
+	if err != nil && len(files) == 1 && sources.Workload == "" && !mappingLine.Match(files[0].Text) {
 		fleet, scriptErr := fleetcmd.ParseFleet(string(files[0].Text), readFile)
 		switch {
 		case scriptErr == nil:
@@ -101,7 +98,8 @@ func (s serverKeySync) readDeployment(sources *Sources, deployment *manifest.Dep
 	return reader.applyKeys()
 }
 
-// requireWholeGPUs rejects servers on parts of GPUs, unless a file of the user's describes such a part.
+// requireWholeGPUs rejects servers that get a fraction of a GPU, unless the user's own GPU file describes that
+// fraction.
 func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 	gpu := r.finalConfig.Latency.GPU
 	_, notInCatalogue := gpus.Find(gpu)
@@ -119,7 +117,7 @@ func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 	return nil
 }
 
-// noteUnread names what the files hold beside the fleet.
+// noteUnread adds notes on the parts of the deployment that the run does not model.
 func (r *fleetReader) noteUnread(u *manifest.Unread) {
 	if u.Limits != nil {
 		r.addNote("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.",
@@ -188,9 +186,9 @@ func (r *fleetReader) readSite(poolIndex int, site *manifest.Site) {
 	}
 }
 
-// readVersion gives a pool the rules for the version of its engine. It returns the defaults of an old version: its
-// GPU memory utilization, unless something else sizes the KV cache, and its prefix caching, unless a cache tier needs
-// that.
+// readVersion gives a pool the rules for the version of its engine. It returns the defaults in which an old version
+// differs: the GPU memory utilization, unless another key sizes the KV cache, and disabled prefix caching, unless a
+// cache tier needs prefix caching.
 func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []servercmd.Setting) {
 	command := r.fleet.Pools[poolIndex].Command()
 	backend := command.Engine()
@@ -206,8 +204,7 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 	rules, exact := rulesFor(backend, cmp.Or(command.Version, "9999.0"))
 	if command.Version == "" {
 		if card := r.finalConfig.loader.CorrectionOf(r.finalConfig.Latency); card != nil &&
-			card.Server != nil &&
-			card.Deployment.Backend == backend {
+			card.Server != nil && card.Deployment.Backend == backend {
 			rules = card.Deployment.Rules + " for the measured model"
 		}
 		if source != "" && !r.finalConfig.isSet(rulesKey) {
@@ -218,10 +215,7 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 		return nil
 	}
 
-	r.addSetting(poolIndex, command.Start(), servercmd.Setting{
-		Key:   rulesKey,
-		Value: cmp.Or(rules, backend),
-	})
+	r.addSetting(poolIndex, command.Start(), servercmd.Setting{Key: rulesKey, Value: cmp.Or(rules, backend)})
 	utilization, isOld := servercmd.EarlierMemoryUtilization(backend, command.Version)
 	isSized := slices.ContainsFunc([]string{tunable.GPUMemoryUtilization, cacheBytesKey, tunable.Blocks},
 		func(key string) bool {
@@ -241,9 +235,7 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 
 	caching, isOff := servercmd.EarlierCaching(backend, command.Version, model)
 	hasTier := r.setsCache(poolIndex) || r.finalConfig.isExplicit("cluster.cache")
-	if isOff &&
-		!hasTier &&
-		r.isUnset(poolIndex, caching.Key) &&
+	if isOff && !hasTier && r.isUnset(poolIndex, caching.Key) &&
 		!command.Resolved.Get("enable_prefix_caching").Bool() {
 		r.addRoutineNote(caching.Key,
 			"Prefix caching is off, as it is by default for models with Mamba layers before vLLM 0.28.")
@@ -252,16 +244,17 @@ func (r *fleetReader) readVersion(poolIndex int, model *arch.Model) (defaults []
 	return defaults
 }
 
-// rulesFor returns the newest rules of an engine that are not newer than a version, or else the oldest,
-// and whether they are that version's own.
+// rulesFor returns the newest rules of an engine that are not newer than a version, or else the oldest. It also reports
+// whether the rules match the version's major and minor number.
 func rulesFor(backend, version string) (rules string, exact bool) {
 	majorMinor := func(text string) []int {
 		var major, minor int
-		_, _ = fmt.Sscanf(text, "%d.%d", &major, &minor) // all callers give numbers
+		_, _ = fmt.Sscanf(text, "%d.%d", &major, &minor) // an empty version reads as 0.0
 		return []int{major, minor}
 	}
 
-	if backend == "vllm" && slices.Equal(majorMinor(version), []int{0, 34}) { // it already divides its memory as 0.35 does
+	// vLLM 0.34 already divides its memory as 0.35 does.
+	if backend == "vllm" && slices.Equal(majorMinor(version), []int{0, 34}) {
 		return "vllm-0.35", false
 	}
 

@@ -34,7 +34,8 @@ func (c *Config) Derivations() (lines []string) {
 	return lines
 }
 
-// deployment returns what an instance of the pool runs. It names no hardware before Resolve.
+// deployment returns what an instance of the pool runs. Before Resolve, it holds only the settings, without the loaded
+// GPU and model.
 func (p *pool) deployment() *deploy.Deployment {
 	if d := p.derivedEngines[p.engineKey()]; d != nil {
 		return &d.Deployment
@@ -54,9 +55,9 @@ func engineRole(pools []*pool, engineKey string) metrics.Pool {
 	return role
 }
 
-// resolveEngine checks the sections engine and latency, and fills in the defaults that depend on the
-// backend and the hardware. stored is the engine of an earlier run, or nil. If that run is repeated,
-// its values stand, however this version would derive them.
+// resolveEngine checks the engine and latency sections, and fills in the defaults that depend on the backend and the
+// hardware. The parameter stored is the engine of an earlier run, or nil. If that run is repeated, its values are kept
+// even where this version would derive others.
 func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, repeated bool) (err error) {
 	engineCfg := &c.Engine
 	if stored != nil && stored.Backend == engineCfg.Backend && !c.isSet("engine.rules") {
@@ -64,7 +65,8 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 	}
 
 	// Zero draft tokens turn speculative decoding off, so that a sweep over their number can include its baseline.
-	if engineCfg.Speculative != nil && engineCfg.Speculative.NumTokens == 0 && c.isSet("engine.speculative.num_speculative_tokens") {
+	if engineCfg.Speculative != nil && engineCfg.Speculative.NumTokens == 0 &&
+		c.isSet("engine.speculative.num_speculative_tokens") {
 		engineCfg.Speculative = nil
 	}
 	if engineCfg.Speculative != nil && engineCfg.Speculative.Seed == nil {
@@ -75,7 +77,8 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 	c.chooseLatencyModel()
 	adopted := c.adoptLegacyCorrection()
 	isSet := func(key string) bool {
-		isCleared := key == "cluster.cache.l1_blocks" && c.Cluster.Cache.L1Blocks == 0 // by a run.json, or for another unit
+		// l1_blocks is set to 0 by a run.json, or when the size is given in another unit.
+		isCleared := key == "cluster.cache.l1_blocks" && c.Cluster.Cache.L1Blocks == 0
 		return (c.isSet(key) && !isCleared) || slices.Contains(adopted, key)
 	}
 	derived.Deployment, derived.notes, err = c.serverSync().facts(derived.role).
@@ -97,10 +100,8 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 // model.
 func (c *Config) chooseLatencyModel() {
 	s := &c.Latency
-	if (s.GPU != "" || s.ModelName != "") &&
-		s.Path == "" &&
-		!c.isSet("latency.model") &&
-		s.Model == latency.Defaults().Model {
+	if (s.GPU != "" || s.ModelName != "") && s.Path == "" &&
+		!c.isSet("latency.model") && s.Model == latency.Defaults().Model {
 		s.Model = "roofline"
 	}
 }

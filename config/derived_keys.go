@@ -34,7 +34,7 @@ func (c *Config) With(set ...string) (*Config, error) {
 	return changed, nil
 }
 
-// resolveAndReport resolves the configuration, and reports its problems with those of reading it.
+// resolveAndReport resolves the configuration, and returns the problems from both reading and resolving it.
 func (c *Config) resolveAndReport() error {
 	if err := c.inferLayout(); err != nil {
 		return cmp.Or(c.keyTracker.Err(), err)
@@ -112,7 +112,7 @@ func (c *Config) resetValue(key string) {
 	}
 }
 
-// unsetKey takes a key back, and with it the optional sections that only it has opened.
+// unsetKey resets a key, and removes the optional sections around it in which nothing else is set.
 func (c *Config) unsetKey(key string) {
 	c.keyTracker.Forget(key)
 	c.resetValue(key)
@@ -154,5 +154,5 @@ func (c *Config) inheritedKeys() (paths []string) {
 	return paths
 }
 
-// isSet reports whether the user set a key.
+// isSet reports whether any input set exactly this key, including a server's command or description.
 func (c *Config) isSet(path string) bool { return c.keyTracker != nil && c.keyTracker.Wrote(path) }

@@ -32,11 +32,8 @@ func (c *Config) resolveTopology(problems *setting.Problems) {
 	clusterCfg := &c.Cluster
 	if !clusterCfg.isDisaggregated() {
 		if clusterCfg.Topology == topologyDisaggregated {
-			problems.Add(invalid.Setting(
-				topologyKey,
-				clusterCfg.Topology,
-				needsPair(usererr.Words("%s disaggregated", usererr.This)),
-			))
+			problems.Add(invalid.Setting(topologyKey, clusterCfg.Topology,
+				needsPair(usererr.Words("%s disaggregated", usererr.This))))
 		} else {
 			invalid.CheckName(problems, topologyKey, "topology", clusterCfg.Topology,
 				topologyAggregated, topologyDisaggregated)
@@ -73,8 +70,8 @@ func (c *Config) resolveTopology(problems *setting.Problems) {
 
 const transferModeKey = "cluster.transfer.mode"
 
-// deriveTransferMode follows vLLM's NIXL connector, which pulls only the blocks that the decode rank lacks
-// (get_num_new_matched_tokens). SGLang's decode servers keep no prefix cache by default.
+// deriveTransferMode sets the default transfer mode for vLLM decode pools. vLLM's NIXL connector pulls only the blocks
+// that the decode rank lacks (get_num_new_matched_tokens). SGLang's decode servers keep no prefix cache by default.
 func (c *Config) deriveTransferMode() {
 	pulls := func(p *pool) bool { return p.role == metrics.DecodePool && p.deployment().UnderVLLM() }
 	if !c.isSet(transferModeKey) && slices.ContainsFunc(c.pools(), pulls) {
@@ -95,15 +92,15 @@ func needsPair(subject any) *usererr.Error {
 		Remedy("Remove it, or add the pools: %s", pairSizes("cluster", 1))
 }
 
-// countBesidePair returns the error for the number of instances of a section whose pools have their own.
+// countBesidePair returns the error for a section that has both num_instances and a prefill or decode pool.
 func countBesidePair(section string, instances int, pool usererr.Key) error {
 	conflict := usererr.Conflict(usererr.This, pool).Because("each pool has its own number of instances").
 		Remedy("Remove %s, and size the pools instead: %s", usererr.This, pairSizes(section, max(1, instances/2)))
 	return invalid.Setting(section+".num_instances", instances, conflict)
 }
 
-// checkPoolSizes validates the prefill and decode pools under key. It returns the key of
-// the first one present, or "".
+// checkPoolSizes validates the prefill and decode pools under key, and gives one instance to a pool without a size. It
+// returns the key of the first pool present, or "".
 func (c *Config) checkPoolSizes(
 	problems *setting.Problems, key string, prefill, decode *cluster.PoolSettings,
 ) (firstPoolKey usererr.Key) {
@@ -144,11 +141,8 @@ func checkPair(prefill, decode *pool) error {
 			blamed, other = prefill, decode
 		}
 		if valueOf(blamed) != valueOf(other) {
-			differs := usererr.Invalid(
-				usererr.This,
-				valueOf(blamed),
-				fmt.Sprintf("%v as in the %s pool", valueOf(other), other.role),
-			).
+			differs := usererr.Invalid(usererr.This, valueOf(blamed),
+				fmt.Sprintf("%v as in the %s pool", valueOf(other), other.role)).
 				Remedy("Give both pools the same value, since the KV cache moves only between equal engines.")
 			problems.Add(invalid.Setting(blamed.keyOf(key), valueOf(blamed), differs))
 		}
@@ -166,11 +160,8 @@ func checkPair(prefill, decode *pool) error {
 	// Named hardware either supplies the bytes per token or reports its own error.
 	knowsTokenBytes := predict.Hardware(prefill.Latency) || prefill.Engine.KVCacheBytesPerToken != nil
 	if t := prefill.Cluster.Transfer; t.GBps != nil && t.Validate() == nil && !knowsTokenBytes {
-		problems.Add(invalid.Setting(
-			"cluster.transfer.gbps",
-			*t.GBps,
-			needsTokenBytes("the time of a transfer depends on it"),
-		))
+		problems.Add(invalid.Setting("cluster.transfer.gbps", *t.GBps,
+			needsTokenBytes("the time of a transfer depends on it")))
 	}
 	return problems.Err()
 }
@@ -178,7 +169,5 @@ func checkPair(prefill, decode *pool) error {
 // differentModels reports whether two known models differ in width or depth. Comparing names would
 // fail on aliases and quantized checkpoints.
 func differentModels(a, b *work.Deployment) bool {
-	return a != nil &&
-		b != nil &&
-		(a.Model.Hidden != b.Model.Hidden || a.Model.Depth() != b.Model.Depth())
+	return a != nil && b != nil && (a.Model.Hidden != b.Model.Hidden || a.Model.Depth() != b.Model.Depth())
 }

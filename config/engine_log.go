@@ -23,7 +23,7 @@ const checkpointBytesKey = "latency.checkpoint_bytes"
 
 var serverCountAdvice = advice.On(numInstancesKey, "give their number with --instances")
 
-// applyLog sets the keys that an engine's log stands for, with the precedence of a command.
+// applyLog sets keys from an engine's log, with the precedence of a command.
 func (s serverKeySync) applyLog(sources *Sources, path string) error {
 	if len(sources.Deployments) > 1 || sources.Workload != "" {
 		return usererr.Conflict("an engine's log", "another file or --workload").
@@ -62,8 +62,9 @@ func (s serverKeySync) applyLog(sources *Sources, path string) error {
 	return r.applyKeys()
 }
 
-// readLogSettings reads a log, which does not name its GPU. That is the one of a correction with about the same cache,
-// and otherwise the user's.
+// readLogSettings returns the description of the server in a log. A log does not name its GPU. The correction's GPU is
+// assumed if the correction has about the same KV cache size or the user names no GPU. Otherwise the user's GPU is
+// assumed.
 func (c *Config) readLogSettings(report *serverinfo.Report) (*serverDescription, error) {
 	const tolerance = 0.05 // the cache differs between a cold and a warm start
 	readForGPU := func(gpu string) (*serverDescription, error) {
@@ -82,15 +83,14 @@ func (c *Config) readLogSettings(report *serverinfo.Report) (*serverDescription,
 	}
 
 	description, err := readForGPU(card.Settings.GPU)
-	if err == nil &&
-		description.servers.Cache != nil &&
+	if err == nil && description.servers.Cache != nil &&
 		math.Abs(card.Server.CacheBytes/description.servers.Cache.CacheBytes-1) < tolerance {
 		return description, nil
 	}
 	return readForGPU(cmp.Or(c.Latency.GPU, card.Settings.GPU))
 }
 
-// noteLog names what the run does not take from a log.
+// noteLog adds notes on what the run does not take from a log, and on failures that the log shows.
 func (r *fleetReader) noteLog(report *serverinfo.Report, description *serverDescription) {
 	log := report.Log
 	for _, note := range report.LeftOut() {
@@ -141,22 +141,20 @@ func draftsOf(log *enginelog.Log, server *Config) *loggedDrafts {
 	return d
 }
 
-// fillAcceptanceRates gives the logged rates to drafts of that method, however many tokens those have by now.
+// fillAcceptanceRates applies the logged acceptance rates if the configuration uses the logged method and has no rates.
+// They are cut or extended to the configured number of draft tokens.
 func (c *Config) fillAcceptanceRates() {
 	const key = tunable.Drafts + ".acceptance"
 	d := c.descriptions.drafts
 	s := c.Engine.Speculative
 	isLogged := d != nil && s != nil && s.Method == d.method && s.NumTokens > 0
 	if isLogged && !c.keyTracker.Mentions(key) {
-		c.keyTracker.SetAs(
-			keys.Described,
-			d.logName,
-			key+"="+string(ratesFor(s.NumTokens, d.rates)),
-		)
+		c.keyTracker.SetAs(keys.Described, d.logName, key+"="+string(ratesFor(s.NumTokens, d.rates)))
 	}
 }
 
-// readCheckpoint takes what a log states of its checkpoint, unless the run has another. model may be nil.
+// readCheckpoint adds the logged facts about the checkpoint to the translation's defaults, unless the run uses another
+// checkpoint. The model may be nil.
 func (r *fleetReader) readCheckpoint(
 	command *servercmd.Command, model *arch.Model, translation *servercmd.Translation,
 ) {
@@ -181,7 +179,8 @@ func (r *fleetReader) readCheckpoint(
 	})
 }
 
-// runsCheckpointOf reports whether the configured model is that of a command, or stands for an unknown one.
+// runsCheckpointOf reports whether the run uses the command's checkpoint. It assumes so if the command's model is
+// unknown.
 func (c *Config) runsCheckpointOf(command *servercmd.Command) bool {
 	commandModel := c.knownModelOf(command)
 	_, same := c.compareModels(commandModel, cmp.Or(c.Latency.ModelName, commandModel))

@@ -8,14 +8,13 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// findings returns what can be said of the resolved configuration from the keys that the user set.
+// findings returns the findings about a resolved configuration, most of which depend on which keys the user set.
 func (c *Config) findings() (findings metrics.Findings) {
 	pools := c.pools()
 	for _, p := range pools {
 		findings.Join(c.derivedEngines[p.engineKey()].notes.Findings...)
 		if memory := p.deployment().Memory; c.storedRun.keepsDerived(c.keyTracker) &&
-			memory != nil &&
-			memory.Blocks != p.Engine.NumGPUBlocks {
+			memory != nil && memory.Blocks != p.Engine.NumGPUBlocks {
 			findings.Add("kept_blocks",
 				"The run keeps the %d KV blocks of an older run.json, although %d fit with the changed settings: start from your configuration, or set engine.num_gpu_blocks=%[2]d.",
 				p.Engine.NumGPUBlocks, memory.Blocks)
@@ -67,8 +66,7 @@ var (
 		"without --instances and cluster.scaling it follows the autoscaler")
 	timeoutAdvice = advice.On("sla.ttft_ms",
 		"To count slower requests as missed, put it into --slo, as e2e or, for a wait between bytes, as ttft")
-	pickerAdvice = advice.On("cluster.router.mode",
-		"set them under cluster.router, or name the nearest --router")
+	pickerAdvice  = advice.On("cluster.router.mode", "set them under cluster.router, or name the nearest --router")
 	versionAdvice = advice.On("engine.rules", "for an older one, set engine.rules")
 	optionsAdvice = advice.On("", "Give yours with --set")
 	routerAdvice  = advice.On("cluster.router.mode",

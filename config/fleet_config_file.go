@@ -10,10 +10,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 )
 
-// sizingKey matches the keys that give a fleet other sizes than those of its files.
+// sizingKey matches the keys by which a configuration can change the size of a deployment's fleet.
 var sizingKey = regexp.MustCompile(`^cluster\.(buckets|\w+\.num_instances|.*scaling\.policy)$`)
 
-// configFileSettings returns the keys that the configuration file sets and no argument overrides, each with its value.
+// configFileSettings returns the keys to which the configuration file gives a non-default value that no argument
+// overrides. Each maps to the text "key=value".
 func (r *fleetReader) configFileSettings() map[string]string {
 	b := &Base{r.config}
 	_, inFile := b.Given()
@@ -29,8 +30,9 @@ func (r *fleetReader) configFileSettings() map[string]string {
 	return values
 }
 
-// noteConfigFileSettings names the keys of the configuration file that make the run differ from the servers'
-// text, and those that the text has replaced. Its argument is from before the text was applied.
+// noteConfigFileSettings adds notes on the keys of the configuration file that make the run differ from the servers'
+// commands, and on the keys that those commands have replaced. fileSettings is the result of
+// [fleetReader.configFileSettings] from before the commands were applied.
 func (r *fleetReader) noteConfigFileSettings(fileSettings map[string]string) {
 	leavesSizeOpen := func(s *manifest.Site) bool {
 		return s.Autoscaler != nil && (s.Autoscaler.NotModelled != nil || s.Autoscaler.NeedsOverrides)
@@ -45,10 +47,12 @@ func (r *fleetReader) noteConfigFileSettings(fileSettings map[string]string) {
 			isSame := func(l keys.Leaf) bool {
 				return l.Path+"="+strings.Trim(string(l.Value), `"`) == fileSettings[key]
 			}
-			if key != "latency.model_name" && !slices.ContainsFunc(r.config.keyTracker.Leaves(), isSame) { // a model has several names
+
+			// The model is skipped, because one model has several names.
+			if key != "latency.model_name" && !slices.ContainsFunc(r.config.keyTracker.Leaves(), isSame) {
 				replaced = append(replaced, fileSettings[key])
 			}
-		case keys.Within(key, "cluster.router"): // a configuration is the place for a router that the text lacks
+		case keys.Within(key, "cluster.router"): // the configuration may supply a router that the commands lack
 		case statesSize && sizingKey.MatchString(key), r.config.serverSync().needsOtherFlags(key, nil):
 			kept = append(kept, fileSettings[key])
 		}

@@ -40,11 +40,11 @@ type fleetReader struct {
 	// locationOf returns the file and line of a word, or "".
 	locationOf func(script.Word) string
 
-	settingsByPool [][]servercmd.Setting // server settings of each pool, by their common keys; Flag names the origin
-	gaps           []servercmd.Gap
+	settingsByPool [][]servercmd.Setting // under their common keys; Flag names the origin
+	gaps           []servercmd.Gap       // settings that cannot be read
 	record         rundir.ServerCommand
 
-	sharesAutoscaler bool // otherwise each pool has its own
+	sharesAutoscaler bool // one autoscaler sizes all pools
 }
 
 func (s serverKeySync) newFleetReader(sources *Sources, sourceName string, fleet *fleetcmd.Fleet) *fleetReader {
@@ -68,7 +68,8 @@ func (s serverKeySync) newFleetReader(sources *Sources, sourceName string, fleet
 	}
 }
 
-// poolKey returns the key under which the pool of a role has its own value of a common key.
+// poolKey returns the key that overrides a common key for the pool of a role, such as cluster.decode.engine.dp_size for
+// engine.dp_size. It returns the common key if there is no such override.
 func poolKey(role, common string) string {
 	if role == "" {
 		return common
@@ -100,7 +101,8 @@ func (r *fleetReader) addGaps(role string, gaps ...servercmd.Gap) {
 	}
 }
 
-// addNote records an assumption, which holds as long as the fleet's value of a key does, or always for "".
+// addNote records an assumption. The note is dropped if an argument overrides key, unless key is "" or a scaling
+// policy.
 func (r *fleetReader) addNote(key, format string, args ...any) {
 	if r.record.Notes == nil {
 		r.record.Notes = map[string][]string{}
@@ -178,7 +180,7 @@ func (r *fleetReader) readPool(poolIndex int) error {
 		commandModel, _ := r.config.modelOf(command)
 		modelName = cmp.Or(commandModel, modelName)
 	}
-	model, _ := r.config.loader.Model(modelName) // Resolve reports an unknown one
+	model, _ := r.config.loader.Model(modelName) // Resolve reports an unknown model
 	translation, err := serverPool.Translate(model)
 	if err != nil {
 		return r.errorAt(command.Start(), err)
@@ -201,7 +203,7 @@ func (r *fleetReader) readPool(poolIndex int) error {
 	r.checkDtype(command, model)
 	r.checkQuantization(command, model)
 
-	// A flag for whose key the configuration has no use counts as unmodelled.
+	// A flag counts as unmodelled if the configuration has no use for its key.
 	for _, s := range translation.Settings {
 		switch {
 		case r.finalConfig.acceptsKey(s.Key, command.Engine()):
@@ -210,7 +212,7 @@ func (r *fleetReader) readPool(poolIndex int) error {
 				word = words[0]
 			}
 			r.addSetting(poolIndex, word, s)
-		case s.Key != "latency.model_name": // without a GPU, the run says that it stands for none
+		case s.Key != "latency.model_name": // a run without a GPU already says that it models no real hardware
 			r.record.Unmodelled = append(r.record.Unmodelled, s.Flag)
 		}
 	}
@@ -246,8 +248,8 @@ func (r *fleetReader) isUnset(poolIndex int, key string) bool {
 		!slices.ContainsFunc(r.settingsByPool[poolIndex], func(s servercmd.Setting) bool { return s.Key == key })
 }
 
-// assumesSingleNode reports whether the run takes a tensor-parallel group on several nodes for one on a single node.
-// A domain of more than eight GPUs does link several nodes.
+// assumesSingleNode reports whether the command spreads a tensor-parallel group over several nodes, while the run
+// simulates it in one. An interconnect domain of more than eight GPUs really spans nodes, so it is exempt.
 func (r *fleetReader) assumesSingleNode(command *servercmd.Command) bool {
 	if !command.SplitsRanks() {
 		return false
@@ -256,8 +258,8 @@ func (r *fleetReader) assumesSingleNode(command *servercmd.Command) bool {
 	return err == nil && command.GPUs() <= gpu.Domain && gpu.Domain <= 8
 }
 
-// checkDtype notes a --dtype that vLLM refuses for the GPU or the model, which may be nil
-// (check_if_supports_dtype, _check_valid_dtype). No key holds that flag.
+// checkDtype adds a note if vLLM rejects the command's --dtype for the GPU or the model (check_if_supports_dtype,
+// _check_valid_dtype). No key holds that flag. The model may be nil.
 func (r *fleetReader) checkDtype(command *servercmd.Command, model *arch.Model) {
 	if command.Engine() != "vllm" {
 		return
@@ -277,8 +279,8 @@ func (r *fleetReader) checkDtype(command *servercmd.Command, model *arch.Model) 
 	}
 }
 
-// checkQuantization notes a --quantization that the checkpoint, which may be nil, contradicts. A model that
-// the user names in place of the command's may stand for a quantized copy of itself.
+// checkQuantization adds a note if --quantization contradicts the format of the model, which may be nil. An unquantized
+// model that the user names in place of the command's gets no note, because the server may run a quantized copy of it.
 func (r *fleetReader) checkQuantization(command *servercmd.Command, model *arch.Model) {
 	if model == nil || r.isOverridden("latency.weights") || !command.Contradicts(model) {
 		return
@@ -292,7 +294,7 @@ func (r *fleetReader) checkQuantization(command *servercmd.Command, model *arch.
 	}
 }
 
-// shareStore says which instances share a store that each node has, unless the user does.
+// shareStore sets how many instances share a per-node KV store, unless the user has set that number.
 func (r *fleetReader) shareStore(translation *servercmd.Translation, command *servercmd.Command) {
 	const key = servercmd.StoreKey + ".shared_by"
 	storeIndex := slices.IndexFunc(translation.Settings, func(s servercmd.Setting) bool {
@@ -303,7 +305,7 @@ func (r *fleetReader) shareStore(translation *servercmd.Translation, command *se
 	}
 
 	gpusPerNode := deploy.NodeGPUs(nil)
-	if gpu, err := r.config.loader.GPU(r.finalConfig.Latency.GPU); err == nil { // Resolve reports an unknown one
+	if gpu, err := r.config.loader.GPU(r.finalConfig.Latency.GPU); err == nil { // Resolve reports an unknown GPU
 		gpusPerNode = deploy.NodeGPUs(&gpu)
 	}
 
@@ -342,7 +344,9 @@ func (r *fleetReader) assumeDisk(translation *servercmd.Translation) {
 func (r *fleetReader) readCount(poolIndex, enginesPerServer int) {
 	serverPool := &r.fleet.Pools[poolIndex]
 	clusterCfg := &r.finalConfig.Cluster
-	configHasPools := serverPool.Role == "" && (clusterCfg.Buckets != nil || clusterCfg.isDisaggregated()) // the configuration has its own counts
+
+	// If the configuration splits an aggregated fleet into pools, those have their own counts.
+	configHasPools := serverPool.Role == "" && (clusterCfg.Buckets != nil || clusterCfg.isDisaggregated())
 
 	switch {
 	case configHasPools && enginesPerServer > 1:
@@ -452,19 +456,14 @@ func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
 		if r.finalConfig.Engine.Backend == "vllm" {
 			r.addNote("", "Only the prefill servers offload KV, but the run gives the decode pool a CPU offload cache too, from which it reloads preempted requests.")
 		}
-	default: // the key exists only for all pools, and the prefill pool's cache is the one that saves work
-		r.record.Unmodelled = append(r.record.Unmodelled,
-			s.Flag[strings.LastIndexByte(s.Flag, ' ')+1:])
+	default: // the key cannot differ by pool, so the prefill pool's value wins: its cache saves the work
+		r.record.Unmodelled = append(r.record.Unmodelled, s.Flag[strings.LastIndexByte(s.Flag, ' ')+1:])
 		if poolIndex > 0 {
 			return
 		}
 	}
 
-	r.config.keyTracker.SetAs(
-		keys.Server,
-		strings.TrimSpace(r.sourceName+" "+s.Flag),
-		key+"="+s.Value,
-	)
+	r.config.keyTracker.SetAs(keys.Server, strings.TrimSpace(r.sourceName+" "+s.Flag), key+"="+s.Value)
 	r.record.Keys = append(r.record.Keys, key)
 }
 
@@ -487,7 +486,8 @@ func (r *fleetReader) gapError() error {
 
 	hasVariables := slices.ContainsFunc(r.gaps, func(gap servercmd.Gap) bool { return gap.Variables != nil })
 	if hasVariables && r.sourceName == deploymentFlag {
-		// The remedy for all variables is the list's last item, so that programs get its advice as a problem of its own.
+		// The remedy for all variables is a separate, last error, so that programs that read the errors get its advice
+		// as a problem of its own.
 		fillVariables := usererr.New(
 			`To fill in the variables, give the output of "kustomize build" or "docker compose config"`).
 			Advise("", "Or add the ConfigMap as another --deployment.")

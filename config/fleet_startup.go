@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// startupFindings says why the user's own servers would not start, for reasons that no key holds. A container
-// counts only while the run's instances need all the GPUs of its command.
+// startupFindings says why the user's own servers would not start, for reasons that no key expresses. A container's
+// problems are reported only if the run's instances use as many GPUs as the container's command.
 func (s serverKeySync) startupFindings(pools []*pool) (findings metrics.Findings) {
 	if s.fleet == nil || len(s.fleet.Pools) != len(pools) {
 		return nil

@@ -29,8 +29,8 @@ func namesHardware(key string) bool { return key == tunable.GPU || key == tunabl
 
 func lacksMemory(err error) bool { return errors.As(err, new(*capacity.Shortage)) }
 
-// addFootprintToErrors applies [Config.withFootprint] to the problems of the GPU and the model. A lack of memory
-// already states the sizes.
+// addFootprintToErrors applies [Config.withFootprint] to the errors about the GPU and the model. It skips out-of-memory
+// errors, which already state the sizes.
 func (c *Config) addFootprintToErrors(err error) error {
 	var p setting.Problems
 	for _, e := range setting.All(err) {

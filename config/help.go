@@ -22,13 +22,9 @@ func Help(key string) (string, error) {
 	var visit func(sectionKeys []keys.Key, parentShown bool)
 
 	// The key may be typed with hyphens, with a list index, or as an alias.
-	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").
-		Replace(strings.ToLower(key))
-	suffix, aliasedKey := "."+name, cmp.Or(
-		keysByAlias()[name],
-		keysByAlias()["engine."+name],
-		keysByAlias()["sla."+name],
-	)
+	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").Replace(strings.ToLower(key))
+	suffix, aliasedKey := "."+name,
+		cmp.Or(keysByAlias()[name], keysByAlias()["engine."+name], keysByAlias()["sla."+name])
 
 	visit = func(sectionKeys []keys.Key, parentShown bool) {
 		for _, k := range sectionKeys {
@@ -51,7 +47,8 @@ func Help(key string) (string, error) {
 	return b.String(), nil
 }
 
-// nearestKey compares a key without dots with the last part of each path.
+// nearestKey returns the path that is a synonym of key or most similar to it. A key without dots is compared with the
+// last part of each path.
 func nearestKey(key string, paths []string) string {
 	names := slices.Clone(paths)
 	if !strings.Contains(key, ".") {
@@ -68,7 +65,7 @@ func nearestKey(key string, paths []string) string {
 	return paths[slices.Index(names, setting.Nearest(key, slices.Clone(names))[0])]
 }
 
-// defaultsByGPU holds the keys whose default is the engine's own on a named GPU, each with its value on an H100.
+// defaultsByGPU holds the keys whose default the engine chooses by the GPU, each with its value on an H100.
 var defaultsByGPU = map[string]string{
 	"engine.block_size":                  "vLLM takes 64",
 	"engine.max_num_seqs":                "vLLM takes 1024",
@@ -101,5 +98,5 @@ func hasOneValue(k keys.Key) bool {
 	if k.Keys != nil {
 		return !slices.ContainsFunc(k.Keys, func(inner keys.Key) bool { return !hasOneValue(inner) })
 	}
-	return len(k.Enum) == 1 || k.Path == "cluster.cache.storage" // only null is valid
+	return len(k.Enum) == 1 || k.Path == "cluster.cache.storage"
 }

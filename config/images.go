@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// imagesPerRequest returns the images of each request of assumed traffic. A size alone stands for one.
+// imagesPerRequest returns the number of images in each request of assumed traffic. It is 1 if only image_size is set.
 func (t *Trace) imagesPerRequest() int {
 	if t.ImageSize != "" && t.isAssumed() {
 		return *cmp.Or(t.Images, new(1))
@@ -32,12 +32,8 @@ func (t *Trace) checkImages() error {
 	}
 
 	numImages := *t.Images
-	problems.Check(
-		numImages >= 0 && numImages <= imagesize.MaxImages,
-		"images",
-		numImages,
-		"from 0 to "+human.Count(imagesize.MaxImages)+" images in a request",
-	)
+	problems.Check(numImages >= 0 && numImages <= imagesize.MaxImages, "images", numImages,
+		"from 0 to "+human.Count(imagesize.MaxImages)+" images in a request")
 	if len(t.Path) > 0 {
 		conflict := usererr.Conflict(usererr.This, "a trace").
 			Because("the trace's columns num_images and image_tokens give its images").

@@ -8,9 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
-// inferLayout handles several GPUs for which no input gives a layout. A server's command always gives one, if only by
-// its defaults. The GPUs form one instance if a single GPU cannot hold the model. Otherwise the user must choose among
-// the layouts that start. If none does, the widest is taken, so that its error or its findings say why.
+// inferLayout chooses the tensor-parallel size if the user has several GPUs and no input gives a layout. A server's
+// command always gives one, if only by its defaults. The GPUs form one instance if the server starts on all of them but
+// not on a single one. Otherwise the user must choose among the layouts that start. If none starts, the widest is
+// taken, so that its error or its findings say why.
 func (c *Config) inferLayout() error {
 	ownedGPUs := c.userServers.ownedGPUs
 	if ownedGPUs < 2 || c.mentionsLayout() || c.userServers.commandRecord != nil || c.userServers.fleet != nil {
@@ -36,8 +37,9 @@ func (c *Config) inferLayout() error {
 	return nil
 }
 
-// layoutOffers returns the largest and the smallest of the tensor-parallel sizes that start. If there are none, and
-// the model's heads keep it from using all GPUs, pipeline stages may.
+// layoutOffers suggests the largest and the smallest tensor-parallel size with which the server starts. If there is
+// none, and the model's number of heads rules out tensor parallelism over all GPUs, it tries one pipeline stage per
+// GPU.
 func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.LayoutOffer) {
 	ownedGPUs := c.userServers.ownedGPUs
 	if starting == nil {
@@ -56,10 +58,12 @@ func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Layou
 	return offers
 }
 
-// trySizes returns the values of a parallel size with which the server starts, and the others that divide the model.
+// trySizes tries each size as the value of key. It returns the sizes with which the server starts, and the sizes that
+// are valid for the model but do not start.
 func (c *Config) trySizes(key string, sizes []int) (starting, rejected []int) {
 	search := deploy.LayoutSearch[int]{
-		Excused: []deploy.RefusalKind{deploy.NoKernel, deploy.SmallBudget, deploy.BeyondContext}, // they hold for every layout
+		// These reasons apply to every layout alike.
+		Excused: []deploy.RefusalKind{deploy.NoKernel, deploy.SmallBudget, deploy.BeyondContext},
 		Resolve: func(size int) (*deploy.Deployment, error) {
 			probe := (&Base{c}).clone().config
 			probe.keyTracker.SetBy("--gpu", fmt.Sprint(key, "=", size))

@@ -68,7 +68,7 @@ func (s *pathSetting) filesRead() []string {
 	return []string{path}
 }
 
-// namedByFit returns the files that a fitted model names, if the path is one.
+// namedByFit returns the files to which the fitted latency model at path refers, or nil if path holds no such model.
 func namedByFit(path string) (paths []string) {
 	text, _ := textfile.ReadFile(path) // building the model reports a bad file
 	card, err := fit.ReadCard(path, text)
@@ -84,8 +84,8 @@ func namedByFit(path string) (paths []string) {
 	return paths
 }
 
-// userModelDigest returns the digest of a model in the user's own catalogue, whose other rows may change, or in
-// the Hugging Face cache.
+// userModelDigest returns the digest of a model in the user's own catalogue or in the Hugging Face cache. It hashes
+// only that model's rows, so the rest of the catalogue may change.
 func (c *Config) userModelDigest(modelSetting pathSetting) []rundir.Input {
 	model, err := c.loader.Model(*modelSetting.path)
 	if err != nil {
@@ -107,7 +107,8 @@ func (c *Config) userModelDigest(modelSetting pathSetting) []rundir.Input {
 	header, rows := model.Rows()
 	for _, row := range rows {
 		for i, cell := range row {
-			// A later version may have more columns. The size only leads to the KV blocks, which a run stores.
+			// Empty cells are skipped, because a later version may add columns. The checkpoint's size is skipped,
+			// because it affects only the number of KV blocks, which a run stores.
 			if cell != "" && header[i] != "checkpoint_bytes" {
 				fmt.Fprintln(sum, header[i], cell)
 			}
@@ -120,7 +121,7 @@ func (c *Config) userModelDigest(modelSetting pathSetting) []rundir.Input {
 	}}
 }
 
-// checkInputs refuses to repeat a run if a file that it read has changed, unless the user names that anew.
+// checkInputs refuses to repeat a run if a file that it read has changed, unless an argument names that file again.
 func (c *Config) checkInputs() error {
 	if c.storedRun.repeatedTrace(c.keyTracker) == nil {
 		return nil
@@ -133,15 +134,14 @@ func (c *Config) checkInputs() error {
 		})
 	}
 
-	// A model name that stood for a built-in model in the stored run must not stand for a downloaded one now.
+	// A name that meant a built-in model in the stored run must not resolve to a downloaded model now.
 	for _, current := range currentInputs {
 		wasRead := slices.ContainsFunc(c.storedRun.inputs, func(stored rundir.Input) bool {
 			return stored.Key == current.Key
 		})
 		if id, ok := strings.CutPrefix(current.Name, hub.Scheme); ok && !wasRead && !namedAnew(current) {
 			return usererr.New(
-				"the run used the built-in model for %s, but that name now stands for a downloaded config.json",
-				id).
+				"the run used the built-in model for %s, but that name now stands for a downloaded config.json", id).
 				Remedy("Add --model %s to repeat the run, or --model %s to use the config.json.", filepath.Base(id), id)
 		}
 	}

@@ -22,15 +22,13 @@ func Like(s *trace.Server) map[string]string {
 		tunable.GPU:    "",
 		tunable.Blocks: textIf(s.NumBlocks > 0, strconv.Itoa(s.NumBlocks)),
 	}
-	command, _, _ := servercmd.FromReport(s) // the arguments before an invalid one stay
+	command, _, _ := servercmd.FromReport(s) // on an error, the command keeps the arguments before the invalid one
 	if translation, err := command.Translate(nil); err == nil {
 		for _, setting := range translation.Settings {
 			valuesByKey[setting.Key] = strings.Trim(setting.Value, `"`)
 		}
-		valuesByKey[numInstancesKey] = textIf(
-			s.Parallel.Data > 0 && valuesByKey[tunable.DataParallel] == "",
-			strconv.Itoa(translation.Replicas),
-		)
+		valuesByKey[numInstancesKey] = textIf(s.Parallel.Data > 0 && valuesByKey[tunable.DataParallel] == "",
+			strconv.Itoa(translation.Replicas))
 	}
 
 	if rules, _ := rulesFor(s.Engine, command.Version); command.Version != "" {
@@ -63,10 +61,7 @@ func (c *Config) applyRecordedServer(printLine func(string)) error {
 			Remedy("Use recordings that reprise record made on one server, or replace --like-server with --model and --gpu.")
 	}
 
-	err = c.applyReport(
-		&serverinfo.Report{Name: files.Path[0], Server: *t.Header().Server},
-		false,
-	)
+	err = c.applyReport(&serverinfo.Report{Name: files.Path[0], Server: *t.Header().Server}, false)
 	for _, line := range c.sourceLines() {
 		printLine(line)
 	}

@@ -21,7 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// Sources lists the inputs of a configuration. Later ones override earlier ones.
+// Sources lists the inputs of a configuration. The file applies first, then the server command or deployment, then
+// Short, and Set last.
 type Sources struct {
 	File  string   // YAML, or the run.json of a run to be repeated; "": defaults
 	Trace []string // overrides trace.path if not empty
@@ -39,7 +40,7 @@ type Sources struct {
 	// input. Workload names the server to take if they hold several.
 	Deployments []string
 	Workload    string
-	// GPUs is the number of GPUs that the user has, which no fleet may exceed; 0: any number.
+	// GPUs is the number of GPUs that the user has, which no fleet may exceed. Zero means no limit.
 	GPUs int
 	// Policy is run once to learn its roles and keys, and again in each run. Take it only from a command line.
 	Policy PolicyCommand
@@ -134,10 +135,8 @@ func (c *Config) applyArguments(s *Sources) {
 	}
 
 	// A concurrency in an argument implies the arrival mode, as its flag does.
-	if origin, set := c.keyTracker.Written("arrival.concurrency"); set &&
-		c.Arrival.Concurrency != nil &&
-		origin.Kind != keys.File &&
-		!c.isSet("arrival.mode") {
+	if origin, set := c.keyTracker.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil &&
+		origin.Kind != keys.File && !c.isSet("arrival.mode") {
 		c.keyTracker.SetBy(origin.At, "arrival.mode="+workload.ModeConcurrency)
 	}
 
@@ -152,7 +151,7 @@ func (c *Config) applyArguments(s *Sources) {
 // and parse time is quadratic in the size of a mapping.
 const maxConfigBytes = 1 << 18
 
-// loadFile applies the file of s to the configuration.
+// loadFile applies s.File, which is a YAML configuration or a run.json.
 func (c *Config) loadFile(s *Sources) error {
 	text, err := readFile(s.File)
 	if err != nil {
@@ -214,14 +213,15 @@ func readFile(path string) ([]byte, error) {
 	return textfile.Clean(text), nil
 }
 
-// newKeyTracker starts decoding into c.
+// newKeyTracker returns a tracker that decodes inputs into c and remembers where each key was set.
 func newKeyTracker(c *Config) *keys.Reading {
 	r := keys.Read(c, isReservedKey)
 	r.Help = helpCommand
 	return r
 }
 
-// helpCommand returns the command that lists the keys of a section. A pool's own has those of the common one.
+// helpCommand returns the command that lists the keys of a section. For a pool's own section it names the common
+// section, which has the same keys.
 func helpCommand(section string) string {
 	parts := slices.DeleteFunc(strings.Split(section, "."), func(part string) bool {
 		return strings.Trim(part, "0123456789") == ""

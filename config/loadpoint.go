@@ -77,7 +77,8 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 	return point, nil
 }
 
-// callsAtArrivals returns the calls of a trace that arrived in a run, each as a task at its time there.
+// callsAtArrivals returns the calls of a trace that are in arrivals, each as a separate task that is released at its
+// arrival time.
 func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, error) {
 	var calls []*trace.Task
 	err := trace.Each(input, func(t *trace.Task) error {
@@ -88,11 +89,7 @@ func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trac
 				call.NotBeforeMs = 0
 				call.Extends = -1
 				call.Keep = 0
-				calls = append(calls, &trace.Task{
-					ID:        call.ID,
-					ReleaseMs: atMs,
-					Nodes:     []trace.Node{call},
-				})
+				calls = append(calls, &trace.Task{ID: call.ID, ReleaseMs: atMs, Nodes: []trace.Node{call}})
 			}
 		}
 		return nil
@@ -103,9 +100,7 @@ func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trac
 			len(arrivals), len(calls)).
 			Remedy("Give the trace that this run replayed.")
 	}
-	slices.SortStableFunc(calls, func(a, b *trace.Task) int {
-		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
-	})
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
 	return trace.Of(input.Header(), calls...), err
 }
 
@@ -119,7 +114,7 @@ func (p *LoadPoint) Deployment() latency.Deployment {
 	return server
 }
 
-// readRequests loads a run's requests and returns their arrival times by hashed id.
+// readRequests loads a run's completed requests into p, and returns their arrival times by hashed id.
 func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, err error) {
 	rows, err := r.Requests()
 	if err != nil {
@@ -165,9 +160,7 @@ func (p *LoadPoint) readRequests(r *rundir.Run) (arrivals map[uint64]float64, er
 func (p *LoadPoint) Simulate(
 	ctx context.Context, m latency.Model, requestUs float64,
 ) (requests []fit.Request, cached float64, err error) {
-	return p.simulate(ctx, m, func(l *latency.Settings) {
-		l.RequestUs, l.PromptTokenUs = &requestUs, nil
-	})
+	return p.simulate(ctx, m, func(l *latency.Settings) { l.RequestUs, l.PromptTokenUs = &requestUs, nil })
 }
 
 // SimulateFitted reruns the calls with a model that already includes host and front-end time.
@@ -180,7 +173,8 @@ func (p *LoadPoint) SimulateFitted(ctx context.Context, m latency.Model) ([]fit.
 	return requests, err
 }
 
-// simulate runs the calls with m and the adjusted settings in each pool without an engine of its own.
+// simulate runs the calls again. Each pool that uses the common engine is timed by m, and has its latency settings
+// changed by the function adjust.
 func (p *LoadPoint) simulate(
 	ctx context.Context, m latency.Model, adjust func(*latency.Settings),
 ) (requests []fit.Request, cached float64, err error) {

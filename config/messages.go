@@ -10,7 +10,7 @@ import (
 
 // The messages that several checks or commands share. usererr.This is the setting at fault.
 
-// missingTraffic asks for a trace, and with offersMeans for the means of the traffic instead.
+// missingTraffic asks for a trace. With offersMeans, it suggests mean lengths and a rate as an alternative.
 func missingTraffic(offersMeans bool) *usererr.Error {
 	missing := usererr.Missing("traffic")
 	if !offersMeans {
@@ -41,7 +41,7 @@ func exampleHardware(model string) fmt.Stringer {
 		usererr.Key(tunable.Model).To(model), usererr.Key(tunable.GPU).To(example.GPU))
 }
 
-// damagedRunError reports a run.json that no version of Reprise has written like that.
+// damagedRunError returns the error for a run.json that no version of Reprise could have written.
 func damagedRunError(file, format string, args ...any) error {
 	return usererr.New(format, args...).At(file).
 		Remedy("Use the file as Reprise wrote it, or give a configuration and a trace instead.")

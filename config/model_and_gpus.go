@@ -19,12 +19,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// modelOf returns the name of a command's model, or "". If its path is absent and unknown, the served name or the
-// tokenizer may give one, and flag says which. Those can mislead, so they must agree with the path and each other.
+// modelOf returns the name of a command's model, or "". If the model's path is neither on this machine nor a known
+// name, the served name or the tokenizer may identify the model, and the result flag names the flag that did. Such
+// hints can mislead, so they must agree with the path and with each other.
 func (c *Config) modelOf(command *servercmd.Command) (name, flag string) {
 	name = command.Model()
 	configured := name == "" && c.Latency.ModelName != ""
-
 	if _, err := c.loader.Model(name); configured || !errors.As(err, new(*invalid.NameError)) {
 		return name, ""
 	}
@@ -55,7 +55,8 @@ func hintAgrees(command *servercmd.Command, hint servercmd.Hint, catalogueName s
 		(hint == served || arch.MayHold(served.Name, catalogueName))
 }
 
-// inferModel gives a translation the model that another flag than the command's path names, and notes what a mount adds.
+// inferModel puts into the translation a model that [Config.modelOf] has taken from a hint. It also adds a note if the
+// checkpoint was assumed from a volume mount.
 func (r *fleetReader) inferModel(command *servercmd.Command, translation *servercmd.Translation) {
 	if warning := command.MountDoubt(); warning != "" && !r.isOverridden(tunable.Model) {
 		r.addNote(tunable.Model, "%s: %s.", warning, modelAdvice)
@@ -78,8 +79,8 @@ func (r *fleetReader) inferModel(command *servercmd.Command, translation *server
 		name, flag, modelAdvice)
 }
 
-// inferWeights keeps the number format in the name of an unknown checkpoint, of which --model gives only the
-// architecture. model may be nil.
+// inferWeights takes the format of the weights from the name of an unknown checkpoint, since the user's --model then
+// gives only the architecture. The model may be nil.
 func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model, translation *servercmd.Translation) {
 	_, loadErr := r.config.loader.Model(command.Model())
 	isStated := modelname.Quantized(r.finalConfig.Latency.ModelName) || r.finalConfig.isSet(tunable.Weights) ||
@@ -99,12 +100,12 @@ func (r *fleetReader) inferWeights(command *servercmd.Command, model *arch.Model
 var modelAdvice = advice.On(tunable.Model,
 	"if it has another architecture or number format, give --model its config.json")
 
-// modelAndGPUFindings says which models were taken from a part of their names, and whether GPUs of the user's stay
-// unused.
+// modelAndGPUFindings reports models that were recognized by only a part of their names, and GPUs that the user has but
+// the run does not use.
 func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) {
 	for _, p := range pools {
-		if matchedName, isFullMatch := checkpoint.MatchedName(p.Latency.ModelName, p.deployment().Checkpoint()); matchedName != "" &&
-			!isFullMatch {
+		if matchedName, isFullMatch := checkpoint.MatchedName(p.Latency.ModelName,
+			p.deployment().Checkpoint()); matchedName != "" && !isFullMatch {
 			findings.Add("deployment_reading", "%s is not on this machine, so the run takes %s from its name: %s.",
 				p.Latency.ModelName, matchedName, modelAdvice)
 		}
@@ -119,9 +120,7 @@ func (c *Config) modelAndGPUFindings(pools []*pool) (findings metrics.Findings) 
 			subject = "This command"
 		}
 		findings.Add("deployment_reading", "%s uses %d of your %d GPUs: %s.",
-			subject,
-			used,
-			c.userServers.ownedGPUs,
+			subject, used, c.userServers.ownedGPUs,
 			advice.On("cluster.num_instances", "to use more, raise --instances or --tp"))
 	}
 	return findings
@@ -161,8 +160,8 @@ func (c *Config) mentionsLayout() bool {
 	return slices.ContainsFunc(layout, c.keyTracker.Mentions)
 }
 
-// blameMissingFlag tells programs that the flag of a missing GPU or model is at fault, if a flag gave the other of the
-// two.
+// blameMissingFlag changes the machine-readable location of a missing GPU or model to --gpu or --model, if the other of
+// the two came from a flag, an axis or the user's servers.
 func (c *Config) blameMissingFlag(err error) error {
 	missingKey := tunable.GPU
 	presentKey := tunable.Model

@@ -117,7 +117,7 @@ func (c *Config) portableJSON() (json.RawMessage, error) {
 	}
 
 	if t := c.assumedTraffic(); t != nil {
-		_, _ = c.sampleTraffic(t) // it lowers an unset spread as the run does, which reports any error
+		_, _ = c.sampleTraffic(t) // lowers an unset spread as the run will; the run reports any error
 		stored.Trace.Spread = &t.Spread
 	}
 

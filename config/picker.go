@@ -30,7 +30,7 @@ func (r *fleetReader) chooseBaselineProfile() {
 	}
 }
 
-// keepPickerUnfiltered turns off the saturation filter in a run of llm_d whose version had none.
+// keepPickerUnfiltered turns off llm_d's saturation filter for a stored run from a version of Reprise that lacked it.
 func (c *Config) keepPickerUnfiltered() {
 	hasPicker := func(p *pool) bool { return p.Cluster.Router.Mode == "llm_d" }
 	if !c.keyTracker.Wrote("cluster.router.queue_depth_threshold") && slices.ContainsFunc(c.pools(), hasPicker) {

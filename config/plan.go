@@ -88,9 +88,7 @@ func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 		Tool: tool, KeptDerived: c.storedRun.keepsDerived(c.keyTracker),
 		ServerCommand: c.serverSync().recordToStore(), Inputs: c.inputDigests(),
 	}
-	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool {
-		return p.Engine.Layout != nil
-	})
+	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
 
 	// An empty list of derived keys must not be nil, which means that the derived keys are unknown.
 	if c.storedRun == nil || !c.storedRun.lacksDerivedList {
@@ -108,8 +106,8 @@ func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 	return err
 }
 
-// explainRunError gives the errors of a run the keys that override a setting for the pool at fault, and
-// the places where the user set them.
+// explainRunError rewrites the keys in a run's errors to those of the pool at fault, and adds the places where the user
+// set them.
 func (c *Config) explainRunError(err error) error {
 	var errs []error
 	pools := c.pools()

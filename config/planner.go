@@ -100,17 +100,15 @@ func (p *pool) whyPlannerKeyUnused(name string) string {
 	case "min", "max":
 		return "the Planner has min_endpoint and max_gpu_budget instead"
 	case "min_endpoint":
-		return textIf(
-			ifAggregated == "" && planner.PrefillMinEndpoint != nil && planner.DecodeMinEndpoint != nil,
-			"both pools have their own",
-		)
+		return textIf(ifAggregated == "" && planner.PrefillMinEndpoint != nil && planner.DecodeMinEndpoint != nil,
+			"both pools have their own")
 	case "prefill_min_endpoint", "decode_min_endpoint":
 		return ifAggregated
 	case "prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens":
 		return cmp.Or(unlessTarget("load"), ifAggregated)
 	case "decode_scale_up_kv_rate", "decode_scale_down_kv_rate":
 		return unlessTarget("load")
-	case "ttft_ms": // a deployment sets both limits, also if its files have none
+	case "ttft_ms": // a deployment always sets ttft_ms and itl_ms, if only to their defaults
 		return textIf(
 			!p.isFromServer("cluster.scaling."+name) || optional.Or(planner.TTFTMs, 0) != manifest.PlannerTTFTMs,
 			unlessTarget("sla"),
@@ -123,8 +121,8 @@ func (p *pool) whyPlannerKeyUnused(name string) string {
 	case "enable_throughput_scaling", "enable_load_scaling":
 		return unlessTarget("sla")
 	case "throughput_adjustment_interval_seconds", "max_throughput_scaling_replicas", "load_predictor":
-		return cmp.Or(unlessTarget("sla"), textIf(!planner.EnableThroughputScaling,
-			"the Planner's enable_throughput_scaling is false"))
+		return cmp.Or(unlessTarget("sla"),
+			textIf(!planner.EnableThroughputScaling, "the Planner's enable_throughput_scaling is false"))
 	case "load_scaling_down_sensitivity":
 		return cmp.Or(unlessTarget("sla"), textIf(!planner.EnableLoadScaling, "the Planner's enable_load_scaling is false"))
 	}

@@ -20,7 +20,7 @@ import (
 
 const plannerPrefix = "cluster.scaling.planner."
 
-// hasDeployedPlanner reports whether a deployment's files ask for the Planner, and not the user.
+// hasDeployedPlanner reports whether the Planner was chosen by a deployment's files rather than by the user.
 func (c *Config) hasDeployedPlanner() bool {
 	return c.Cluster.Scaling.Policy == "planner" && c.isFromServer(scalingPolicyKey)
 }
@@ -63,7 +63,7 @@ func (c *Config) settlePlanner() {
 	}
 }
 
-// plannerObstacles lists the keys for which a run would reject the Planner of some pools.
+// plannerObstacles returns the errors for which a run would reject the Planner on these pools.
 func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
 	if len(pools) == 0 { // an empty list of buckets, which validation rejects
 		return nil
@@ -73,11 +73,7 @@ func (c *Config) plannerObstacles(pools []*pool) []*setting.Error {
 	plan := run.Plan{Buckets: c.bucketRanges()}
 	for _, p := range pools {
 		problems.Add(p.checkPlannerRanks())
-		plan.Pools = append(plan.Pools, run.Pool{
-			Bucket:     p.bucket,
-			Role:       p.role,
-			Deployment: *p.deployment(),
-		})
+		plan.Pools = append(plan.Pools, run.Pool{Bucket: p.bucket, Role: p.role, Deployment: *p.deployment()})
 	}
 
 	setup := fleet.Setup{Settings: fleet.Defaults(), All: plan.PoolInfos()}
@@ -118,7 +114,8 @@ func (c *Config) describeObstacle(obstacle *setting.Error) string {
 	return message.Statement() + textIf(name == "max_gpu_budget" && !c.isSet(obstacle.Field), " by default")
 }
 
-// plannerWithConstantPredictor returns an argument for the whole Planner, so that it also suits a stored run without one.
+// plannerWithConstantPredictor returns a key=value argument that selects the constant load predictor. The argument
+// repeats the Planner's other settings, so that it also works on a stored run whose Planner was dropped.
 func (c *Config) plannerWithConstantPredictor() string {
 	var entries []string
 	for _, leaf := range (&Base{c}).Leaves() {
@@ -130,8 +127,8 @@ func (c *Config) plannerWithConstantPredictor() string {
 		strings.Join(entries, ", "))
 }
 
-// dropPlanner takes back the keys of a deployment's Planner, and leaves a warning with the reason. The fleet is then fixed,
-// unless the user has asked for the Planner too.
+// dropPlanner resets the keys of a deployment's Planner, and adds a note with the reason. The fleet then has a fixed
+// size, unless the user has asked for the Planner too.
 func (c *Config) dropPlanner(reason string) {
 	plannerKeys := lists.Filter(c.serverSync().effectiveRecord().Keys, func(key string) bool {
 		return keys.Within(key, "cluster.scaling")
@@ -148,18 +145,12 @@ func (c *Config) dropPlanner(reason string) {
 	if d := c.userServers.deployment; d != nil {
 		where = d.Where(d.Sites[0].Autoscaler.At)
 	}
-	note := c.userServers.formatNote(
-		fixedFleetNote,
-		filepath.Base(where),
-		"it is Dynamo's Planner, and "+reason,
-		describeScalingAdvice,
-	)
+	note := c.userServers.formatNote(fixedFleetNote, filepath.Base(where),
+		"it is Dynamo's Planner, and "+reason, describeScalingAdvice)
 
-	// The points of a sweep share the record.
+	// The points of a sweep share the record, so change a copy.
 	record := *c.userServers.commandRecord
-	record.Keys = lists.Filter(record.Keys, func(key string) bool {
-		return !slices.Contains(plannerKeys, key)
-	})
+	record.Keys = lists.Filter(record.Keys, func(key string) bool { return !slices.Contains(plannerKeys, key) })
 	record.Notes = maps.Clone(record.Notes)
 	for key := range record.Notes {
 		if isAutoscalerNote(key) {

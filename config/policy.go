@@ -28,14 +28,14 @@ type PolicyCommand struct {
 	Timeout time.Duration // time limit for each reply; 0: the default
 }
 
-// roleKeys maps the roles of a program to the keys that hand them to it.
+// roleKeys maps each role of a policy program to the key that selects the program for that role.
 var roleKeys = map[string]string{
 	policy.Router:       "cluster.router.mode",
 	policy.BucketRouter: "cluster.global_router.mode",
 	policy.Scaler:       "cluster.scaling.policy",
 }
 
-// describePolicy asks the program what it is, which adds its keys to the configuration.
+// describePolicy runs the program to learn its roles and keys, and adds those keys to the policy section.
 func (c *Config) describePolicy(p PolicyCommand) (err error) {
 	if p.Command == "" {
 		return nil
@@ -51,7 +51,8 @@ func (c *Config) describePolicy(p PolicyCommand) (err error) {
 	return nil
 }
 
-// assignRoles gives the program all of its roles, unless the file says where it decides.
+// assignRoles selects the program for all of its roles, unless the file already selects it for one, or is the run.json
+// of a run with a program.
 func (c *Config) assignRoles() {
 	ps := c.policies()
 	if c.policyProgram == nil || len(ps.programUses()) > 0 || ps.storedProgram != nil {
@@ -62,7 +63,7 @@ func (c *Config) assignRoles() {
 	}
 }
 
-// policySet tells which routers and scalers decide in a configuration, and which keys they have.
+// policySet tells which routers and scalers a configuration uses, and which keys they have.
 type policySet struct {
 	config        *Config
 	program       *policy.Program // nil unless [Sources].Policy named one
@@ -77,7 +78,7 @@ func (c *Config) policies() policySet {
 	return ps
 }
 
-// programUse is a key that hands a role to the program.
+// programUse is a key that selects the program for a role.
 type programUse struct{ role, key string }
 
 func (ps policySet) programUses() (uses []programUse) {
@@ -95,7 +96,7 @@ func (ps policySet) programUses() (uses []programUse) {
 	return uses
 }
 
-// missingProgram says why no program takes the role that a setting gives to one.
+// missingProgram returns the error for a setting that selects a program, when no program has that role.
 func (ps policySet) missingProgram(role string) *usererr.Error {
 	switch {
 	case ps.program != nil:
@@ -111,7 +112,8 @@ func (ps policySet) missingProgram(role string) *usererr.Error {
 		Advise("", "Add the command of a %s, such as %s 'python3 my_%[1]s.py'.", role, policyFlag)
 }
 
-// check rejects roles that no program takes, and values that cannot be sent to it.
+// check rejects roles that no program has, conflicting declarations of keys, and non-finite numbers, which cannot be
+// sent to a program.
 func (ps policySet) check(p *setting.Problems) {
 	for _, u := range ps.programUses() {
 		if ps.program == nil || !ps.program.Plays(u.role) {
@@ -140,7 +142,8 @@ func (c *Config) PolicyDigest() (string, error) {
 	return digest, nil
 }
 
-// record returns what run.json keeps of the program, or nil if none decides.
+// record returns the program's entry for run.json, or nil if the run uses no program. It adds a finding if the program
+// differs from the stored run's.
 func (ps policySet) record(findings *metrics.Findings) (*rundir.Policy, error) {
 	digest, err := ps.config.PolicyDigest()
 	if digest == "" || len(ps.programUses()) == 0 {

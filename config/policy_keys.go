@@ -38,7 +38,7 @@ func (ps policySet) programKeys() []parameter.Parameter {
 	return ps.program.Parameters()
 }
 
-// usedKeys lists the parameters of the policies that decide in this run, with their defaults.
+// usedKeys lists the parameters of the policies that this run uses, with their defaults.
 func (ps policySet) usedKeys() (list []parameter.Parameter) {
 	if ps.config.Policy == nil && registeredKeys() == nil {
 		return nil
@@ -67,7 +67,7 @@ func (ps policySet) usedKeys() (list []parameter.Parameter) {
 	return list
 }
 
-// checkKeys rejects a policy that would get the default of another one's key.
+// checkKeys rejects a policy in use that declares a key with another type or default than the key's first declaration.
 func (ps policySet) checkKeys(p *setting.Problems) {
 	for _, param := range ps.usedKeys() {
 		firstDefault := parameter.Find(slices.Concat(ps.programKeys(), registeredKeys()), param.Name)
@@ -95,10 +95,7 @@ func (c *Config) readWithoutProgram(config json.RawMessage, d *keys.Document) {
 	}
 
 	// The section exists even if it has no keys, as older runs stored it.
-	c.Policy = cmp.Or(
-		parameter.Section(slices.Concat(known, skipped)),
-		any(&struct{}{}),
-	)
+	c.Policy = cmp.Or(parameter.Section(slices.Concat(known, skipped)), any(&struct{}{}))
 	c.keyTracker.Document(d)
 	c.Policy = parameter.Fill(parameter.Section(known), c.Policy)
 	for _, p := range skipped {

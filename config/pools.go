@@ -42,12 +42,8 @@ var overridableSections = [...][2]string{
 func (c *Config) pools() (pools []*pool) {
 	clusterCfg := &c.Cluster
 	if clusterCfg.Buckets == nil {
-		return c.poolsOf(
-			pool{numInstances: *cmp.Or(clusterCfg.NumInstances, new(1))},
-			"cluster",
-			clusterCfg.Prefill,
-			clusterCfg.Decode,
-		)
+		return c.poolsOf(pool{numInstances: *cmp.Or(clusterCfg.NumInstances, new(1))},
+			"cluster", clusterCfg.Prefill, clusterCfg.Decode)
 	}
 
 	sorted, _ := cluster.ByLength(clusterCfg.Buckets)
@@ -76,10 +72,7 @@ func (c *Config) poolsOf(bucketPool pool, key string, prefill, decode *cluster.P
 		p.role = role
 		p.numInstances = *cmp.Or(s.NumInstances, new(1))
 		p.name = strings.TrimSpace(p.name + " " + role.String())
-		p.layers = append(slices.Clip(p.layers), overrideLayer{
-			key + "." + role.String(),
-			&s.Overrides,
-		})
+		p.layers = append(slices.Clip(p.layers), overrideLayer{key + "." + role.String(), &s.Overrides})
 		return c.withLayers(p)
 	}
 	return []*pool{poolFor(metrics.PrefillPool, prefill), poolFor(metrics.DecodePool, decode)}
@@ -109,7 +102,7 @@ func (c *Config) applyLayer(l overrideLayer) {
 }
 
 // inheritCommonKeys fills unset pool and bucket keys from the common sections. A run.json without a list of derived
-// keys sets all keys, so there command-line values for common keys take precedence.
+// keys sets every key of a pool, so in that case a common key on the command line overrides the pool's value.
 func (c *Config) inheritCommonKeys() {
 	for _, p := range c.pools() {
 		parent := *c
@@ -129,7 +122,7 @@ func inheritSection[T any](c *Config, key, commonPath string, override, common *
 	}
 }
 
-// overridesEngine reports whether the pool's engine or hardware differs from the common one.
+// overridesEngine reports whether the pool or its bucket has its own engine or latency section.
 func (p *pool) overridesEngine() bool {
 	return slices.ContainsFunc(p.layers, func(l overrideLayer) bool { return l.Engine != nil || l.Latency != nil })
 }
@@ -193,12 +186,11 @@ func (p *pool) renameErrorKeys(err error) error {
 	return cmp.Or(renamed.Err(), err)
 }
 
-// keyOf returns the key that overrides common for this pool, or common itself.
+// keyOf returns the key that overrides a common key for this pool, or else the common key itself.
 func (p *pool) keyOf(common string) string {
 	for _, l := range slices.Backward(p.layers) {
 		for _, s := range overridableSections {
-			if rest, ok := strings.CutPrefix(common, s[1]+"."); ok &&
-				p.keyTracker != nil &&
+			if rest, ok := strings.CutPrefix(common, s[1]+"."); ok && p.keyTracker != nil &&
 				p.keyTracker.Mentions(l.key+"."+s[0]+"."+rest) {
 				return l.key + "." + s[0] + "." + rest
 			}

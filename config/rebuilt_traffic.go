@@ -24,7 +24,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
-// rebuildFromMetrics returns the traffic that servers have counted in some files or, without files, in a Prometheus.
+// rebuildFromMetrics rebuilds a trace from the servers' metrics or logs in files or, if files is nil, from the
+// Prometheus at trace.path.
 func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (trace.Trace, error) {
 	selection, err := traffic.ParseSelection(t.Match, t.Period)
 	var problems setting.Problems
@@ -74,15 +75,15 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 	return rebuilt.Trace(traffic.RedactURL(t.Path[0])), nil
 }
 
-// useRebuiltFile names the file in which the folder of a run keeps its rebuilt traffic, in place of the source.
+// useRebuiltFile replaces the source of rebuilt traffic by the copy in the run's folder.
 func (t *Trace) useRebuiltFile() {
 	t.Path = []string{tasks.RebuiltFile}
 	t.Match = ""
 	t.Period = ""
 }
 
-// checkRebuiltTraffic returns rebuilt traffic after it has been tried on the servers that counted it, and any other
-// trace as it is.
+// checkRebuiltTraffic checks rebuilt traffic by simulating it on the servers whose metrics it came from, and returns
+// the result. Any other trace, and traffic that already has a verdict, is returned unchanged.
 func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
 	rebuiltTrace, ok := t.(*frommetrics.Trace)
 	if !ok || rebuiltTrace.Verdict != "" {
@@ -90,7 +91,7 @@ func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
 	}
 
 	rebuilt := rebuiltTrace.Traffic
-	_ = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // the verdict tells of an error
+	_ = rebuilt.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // Verdict records an error
 		plan, hasRouter, err := c.observedFleet(&rebuilt)
 		if err != nil {
 			return err
@@ -117,15 +118,16 @@ func (c *Config) checkRebuiltTraffic(t trace.Trace) trace.Trace {
 	return rebuilt.Trace(t.Report().Files[0].Path)
 }
 
-// addsRouter reports whether an argument names a router for a deployment without one. That may be today's or a new one.
+// addsRouter reports whether an argument names a router for a deployment that shows none. The user may mean either the
+// router in use today or a new one.
 func (c *Config) addsRouter() bool {
 	origin, _ := c.keyTracker.Written(tunable.Router)
 	isArgument := origin.Kind == keys.Argument || origin.Kind == keys.Flag
 	return isArgument && c.userServers.deployment != nil && c.userServers.deployment.Router == nil
 }
 
-// observedFleet returns the plan of today's servers in the observed number, under the traffic as it came. Unless their
-// router is known, they get one that suits the guess of where the cache hits lie.
+// observedFleet returns a plan for the servers as deployed, with the observed number of instances and the original
+// arrival times. If their router is unknown, it chooses one that suits the guessed source of the cache hits.
 func (c *Config) observedFleet(rebuilt *frommetrics.Traffic) (_ *run.Plan, hasRouter bool, _ error) {
 	unresolved := new(keys.Copy(*c))
 	unresolved.unresolve()

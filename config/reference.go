@@ -70,9 +70,7 @@ func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 	var rows []referenceRow
 	var overrides []string
 	for _, key := range slices.DeleteFunc(sectionKeys, hasOneValue) {
-		row, like := rowOf(&key, ""), cmp.Or(p.headings[key.Type], sectionHeading{
-			path: key.Like,
-		})
+		row, like := rowOf(&key, ""), cmp.Or(p.headings[key.Type], sectionHeading{path: key.Like})
 		switch {
 		case key.Like != "" && key.Tag.Get("doc") == "":
 			overrides = append(overrides, like.link(key.Name()))
@@ -104,8 +102,7 @@ func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 		if meaning := defaultInWords(&k); meaning != "" {
 			doc = k.Tag.Get("doc") + " (default: " + meaning + ")"
 		}
-		fmt.Fprintf(p, "\n## %s`%s`\n\n%s.\n",
-			p.prefix, k.Path, strings.ToUpper(doc[:1])+doc[1:])
+		fmt.Fprintf(p, "\n## %s`%s`\n\n%s.\n", p.prefix, k.Path, strings.ToUpper(doc[:1])+doc[1:])
 		p.writeSection(k.Keys, false)
 	}
 }

@@ -5,7 +5,6 @@ var reservedKeys = []string{
 	"engine.eviction",
 }
 
-// isReservedKey reports whether a path is one of the reserved keys or below one.
 func isReservedKey(path string) bool {
 	return withinAny(path, reservedKeys...)
 }

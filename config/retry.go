@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// withRetry gives the last error that depends on the layout a [deploy.Retry] as its cause. One is enough, because
+// withRetry gives the last error that depends on the layout a [deploy.Retry] as its cause. One Retry is enough, because
 // its remedies cover all pools.
 func (c *Config) withRetry(err error) error {
 	settingErrs := setting.All(err)
@@ -23,7 +23,8 @@ func (c *Config) withRetry(err error) error {
 			continue
 		}
 
-		unreported := *c // its key tracker does not get the problems of this attempt
+		// Retries start from a copy, whose key tracker will not receive the problems of this attempt.
+		unreported := *c
 		unreported.keyTracker = new(*c.keyTracker)
 
 		plainErr := *settingErr
@@ -71,7 +72,7 @@ func (c *Config) retry(valuesByKey map[string]any) (pools []deploy.RetriedPool, 
 	base := (&Base{c}).clone()
 	base.config.unresolve()
 	for _, key := range slices.Sorted(maps.Keys(valuesByKey)) {
-		base, _ = base.With(keys.Assign("--set", key, fmt.Sprint(valuesByKey[key]))) // Resolve reports it
+		base, _ = base.With(keys.Assign("--set", key, fmt.Sprint(valuesByKey[key]))) // Resolve reports errors
 	}
 
 	point, err := base.Resolve()
@@ -84,12 +85,13 @@ func (c *Config) retry(valuesByKey map[string]any) (pools []deploy.RetriedPool, 
 
 	plan := point.Plan()
 	for i := range pools {
-		pools[i].Deployment = &plan.Pools[i].Deployment // it knows its use and its partner
+		pools[i].Deployment = &plan.Pools[i].Deployment // the plan's copy accounts for the pool's use and its prefill pool
 	}
 	return pools, nil
 }
 
-// firstNewProblem returns the first problem of a retry that depends on the layout, or that c does not have too.
+// firstNewProblem returns the first problem in the error of a retry, or nil. It skips keys for which c already has a
+// problem that does not depend on the layout.
 func (c *Config) firstNewProblem(err error) error {
 	problems, ok := errors.AsType[keys.Problems](err)
 	if !ok {
@@ -108,8 +110,8 @@ func (c *Config) firstNewProblem(err error) error {
 	return nil
 }
 
-// keyBesideTP is [pool.keyOf], except that a key which the pool does not override goes where its tensor-parallel
-// size is set.
+// keyBesideTP is [pool.keyOf], except that a key which the pool does not override is placed in the section that sets
+// the pool's tensor-parallel size.
 func (p *pool) keyBesideTP(common string) string {
 	if key := p.keyOf(common); key != common {
 		return key

@@ -8,10 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// noteRouter says what the run assumes about the fleet's own router, which has some mode.
+// noteRouter adds notes on what the run assumes about the fleet's own router, which is simulated in the given mode.
 func (r *fleetReader) noteRouter(mode string) {
 	router := r.fleet.Router
-	noteKey := textIf(!r.isOverridden(servercmd.RouterKey), servercmd.RouterKey) // the notes outlast an argument that restates the mode
+
+	// If an argument restates the mode, notes under the router's key would be dropped, so they go under "".
+	noteKey := textIf(!r.isOverridden(servercmd.RouterKey), servercmd.RouterKey)
 	if hidden := router.HiddenFlags(); hidden != nil {
 		r.addNote(noteKey,
 			"The command of %s takes words from %s, which has no value here: if that holds flags, write them out.",
@@ -30,12 +32,10 @@ func (r *fleetReader) noteRouter(mode string) {
 	}
 }
 
-// kvEventFindings warns if the simulated KV router goes by events that Dynamo's workers do not publish. Up to
-// Dynamo 1.0, those of vLLM published them by default (create_kv_events_config; its pull request 7591).
+// kvEventFindings warns if the simulated KV router relies on events that Dynamo's workers do not publish. Up to Dynamo
+// 1.0, vLLM workers published the events by default (create_kv_events_config; Dynamo's pull request 7591).
 func (s serverKeySync) kvEventFindings(pools []*pool) (findings metrics.Findings) {
-	if s.fleet == nil ||
-		s.fleet.Router.IgnoresKVEvents() ||
-		!slices.ContainsFunc(pools, (*pool).routesByKVEvents) {
+	if s.fleet == nil || s.fleet.Router.IgnoresKVEvents() || !slices.ContainsFunc(pools, (*pool).routesByKVEvents) {
 		return nil
 	}
 

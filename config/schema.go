@@ -55,7 +55,6 @@ func sectionSchema(sectionKeys []keys.Key) *jsonSchema {
 	return s
 }
 
-// keySchema describes the value of a key.
 func keySchema(key *keys.Key) *jsonSchema {
 	valueType := key.Type
 	if key.Optional() {
@@ -141,8 +140,7 @@ func defaultOf(k *keys.Key) any {
 	}
 
 	switch {
-	case k.Keys != nil, k.Word() != "", v.Kind() == reflect.Slice,
-		v.Kind() == reflect.String && v.Len() == 0:
+	case k.Keys != nil, k.Word() != "", v.Kind() == reflect.Slice, v.Kind() == reflect.String && v.Len() == 0:
 		return nil
 	case v.Kind() == reflect.Float64 && math.IsInf(v.Float(), 0):
 		return nil // JSON cannot express it

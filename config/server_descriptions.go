@@ -24,27 +24,27 @@ type serverDescription struct {
 	servers     userServers
 	// reportedKeys are the keys that a report states, if only by a default.
 	reportedKeys []string
-	hasAllArgs   bool
+	hasAllArgs   bool // the report lists all of the server's arguments
 	// cacheWarnings says why the KV cache of a report may not be that of the described servers.
 	cacheWarnings metrics.Findings
 	drafts        *loggedDrafts
 }
 
-// serverDescriptions are the inputs that rank below a configuration file. Later ones win:
+// serverDescriptions are the inputs that rank below a configuration file. In rising precedence, the inputs are:
 //
 //	defaults, correction, report, configuration file, command or deployment, flags
 //
-// The later inputs name the descriptions and decide whether they apply. So the descriptions are applied last, and fill
+// The higher inputs name the descriptions and decide whether they apply. So the descriptions are applied last, and fill
 // in only the keys that are still unset.
 type serverDescriptions struct {
 	report             *serverDescription
-	correction         *serverDescription // it stays if latency.path is taken away, as for a new fit
-	drafts             *loggedDrafts      // of a log, also if that is the deployment
-	appliedFingerprint string             // the inputs on which their keys depended
+	correction         *serverDescription // kept if latency.path is unset later, as for a new fit
+	drafts             *loggedDrafts      // from a log, whether given as a report or as the deployment
+	appliedFingerprint string             // the inputs with which the descriptions were last applied
 }
 
-// applyDescriptions sets the keys of the report and of the corrections, and does so anew once the user names
-// another correction, model, engine or topology. Problems stay in the key tracker.
+// applyDescriptions sets the keys of the report and of the corrections. A later call sets them anew if the user has
+// changed the correction, model, engine, draft settings or topology. Problems stay in the key tracker.
 func (c *Config) applyDescriptions() {
 	descriptions := &c.descriptions
 	paths := c.correctionPaths()
@@ -95,19 +95,20 @@ func (c *Config) applyDescriptions() {
 	}
 }
 
-// isExplicit reports whether an input above the descriptions gives a value to a key, or to one below it.
+// isExplicit reports whether a key is non-zero, and an input that outranks the [serverDescriptions] has set it or a key
+// below it.
 func (c *Config) isExplicit(key string) bool {
 	v, exists := keys.Lookup(c, key)
 	return exists && !v.IsZero() && c.keyTracker.States(key)
 }
 
-// explicitValue returns the text that an input above the descriptions gives to a key, or "".
+// explicitValue returns the value of a string key if [Config.isExplicit] holds for it, or else "".
 func (c *Config) explicitValue(key string) string {
 	v, _ := keys.Lookup(c, key)
 	return textIf(c.isExplicit(key), v.String())
 }
 
-// retractDescriptions takes back all that [Config.applyDescriptions] did.
+// retractDescriptions undoes [Config.applyDescriptions].
 func (c *Config) retractDescriptions() {
 	for _, l := range c.keyTracker.Leaves() {
 		if origin, _ := c.keyTracker.Written(l.Path); origin.Kind == keys.Described {
@@ -120,12 +121,12 @@ func (c *Config) retractDescriptions() {
 	c.descriptions.appliedFingerprint = ""
 }
 
-// fillUnsetKeys sets those keys of a description that are unset and of use. section is "", or that of a pool with a
-// dot.
+// fillUnsetKeys sets those keys of a description that are unset and that the configuration can use. The section is "",
+// or a pool's key prefix such as "cluster.decode.".
 func (c *Config) fillUnsetKeys(description *serverDescription, section string) {
 	leaves := (&Base{c}).Leaves()
 
-	// A run.json does not say which defaults were chosen, but its engine and layout stand.
+	// A run.json does not say which default values the user chose, so treat its engine and layout as set.
 	if c.storedRun != nil && c.isExplicit(tunable.Model) {
 		for _, key := range []string{
 			tunable.Engine, tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel,
@@ -137,8 +138,7 @@ func (c *Config) fillUnsetKeys(description *serverDescription, section string) {
 
 	isTaken := func(key string) bool {
 		return slices.ContainsFunc(leaves, func(l keys.Leaf) bool {
-			return keys.Within(l.Path, key) ||
-				(keys.Within(key, l.Path) && string(l.Value) != "{}")
+			return keys.Within(l.Path, key) || (keys.Within(key, l.Path) && string(l.Value) != "{}")
 		})
 	}
 	var supplied []string
@@ -146,11 +146,8 @@ func (c *Config) fillUnsetKeys(description *serverDescription, section string) {
 		hasCounts := key == numInstancesKey && (c.Cluster.Buckets != nil || c.Cluster.isDisaggregated())
 		isForAllPools := section != "" && !withinAny(key, "engine", "latency")
 		if !isTaken(section+key) && !isTaken(toCommonKey(key)) && !hasCounts && !isForAllPools {
-			c.keyTracker.SetAs(
-				keys.Described,
-				description.sourceName,
-				section+key+"="+string(description.valuesByKey[key]),
-			)
+			c.keyTracker.SetAs(keys.Described, description.sourceName,
+				section+key+"="+string(description.valuesByKey[key]))
 			supplied = append(supplied, key)
 		}
 	}
@@ -175,8 +172,8 @@ func (c *Config) fillUnsetKeys(description *serverDescription, section string) {
 	}
 }
 
-// mergeDescription takes from a description what is not yet known of the servers, and counts its keys as theirs. The
-// command of a correction replaces that of a report, which lacks the unmodelled flags.
+// mergeDescription fills in the unknown facts about the servers from a description, and records the supplied keys as
+// coming from the servers. A correction's command replaces a report's, because a report lacks the unmodelled flags.
 func (s serverKeySync) mergeDescription(from *userServers, supplied []string) {
 	record := *cmp.Or(s.commandRecord, &rundir.ServerCommand{})
 	supplied = sortedSet(slices.Concat(record.Keys, supplied))
@@ -197,7 +194,8 @@ func (s serverKeySync) mergeDescription(from *userServers, supplied []string) {
 	s.Cache = cmp.Or(s.Cache, from.Cache)
 }
 
-// toCommonKey returns the common key that a key of a prefill or decode pool overrides, and any other as it is.
+// toCommonKey returns the common key that a key of a prefill or decode pool overrides. Other keys are returned
+// unchanged.
 func toCommonKey(key string) string {
 	return commonKey(servercmd.Prefill, commonKey(servercmd.Decode, key))
 }
@@ -226,7 +224,7 @@ func (s *serverDescription) forTopology(allowsPools bool) *serverDescription {
 	return &single
 }
 
-// sourceLines says for each description of the servers what the configuration has from it.
+// sourceLines returns one line for each command or description of the servers, with the settings taken from it.
 func (c *Config) sourceLines() (lines []string) {
 	bySource := map[string]map[string]json.RawMessage{}
 	for _, l := range c.keyTracker.Leaves() {

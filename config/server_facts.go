@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// facts returns what is known of the servers of a pool with a role, beyond their keys. A version holds only with
-// its own rules.
+// facts returns what is known about the servers of a role, beyond their keys. It leaves out their version if the
+// configuration uses another version's rules.
 func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 	f.Cache = s.Cache
 	f.Version = s.Version
@@ -30,12 +30,13 @@ func (s serverKeySync) facts(role metrics.Pool) (f deploy.Facts) {
 func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
 	command := s.commandFor(role)
 
-	// Other graphs than TensorRT-LLM's default need an options file, and those of the measured servers pad.
+	// TensorRT-LLM does not pad batches to its default CUDA graphs. Other graph sizes need an options file, and the
+	// options files of the measured servers turn padding on.
 	hasOptions := command != nil && command.UnreadOptions()
 	hasDefaultGraphs := optional.Or(s.config.Latency.GraphTokens, 0) == servercmd.TRTLLMLargestGraph
 	b.Unpadded = s.config.Engine.Backend == "trtllm" && hasDefaultGraphs && !hasOptions
 
-	// Beside a correction, whose command is the one that stays, a report of all arguments still decides.
+	// A correction's command replaces a report's, but a report of all arguments still decides the fields below.
 	if report := s.config.descriptions.report; s.sourceKind == keys.Described && report != nil && report.hasAllArgs {
 		s.userServers = &report.servers
 		command = s.commandFor(role)
@@ -51,10 +52,10 @@ func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
 	return b
 }
 
-// commandFor returns the user's command for a pool with a role, or nil if its engine has none.
+// commandFor returns the user's command for the pool of a role. It returns nil if there is no command, or if the
+// configuration uses another engine.
 func (s serverKeySync) commandFor(role metrics.Pool) *servercmd.Command {
-	if s.fleet == nil ||
-		s.fleet.Pools[0].Command().Engine() != s.config.Engine.Backend {
+	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.config.Engine.Backend {
 		return nil
 	}
 	if role == metrics.PrefillPool {

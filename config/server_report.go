@@ -35,8 +35,8 @@ type reportReader struct {
 	userConfig    *Config
 	fleet         *fleetcmd.Fleet
 	reportedKeys  []string
-	hardwareByKey map[string]string // the GPU and the model that it names, if the user's latency model takes them
-	arguments     Sources           // that GPU and model, and what only the user can say of the servers
+	hardwareByKey map[string]string // the reported GPU and model, if the user's latency model uses them
+	arguments     Sources           // the GPU, the model, and the user's values for what the report lacks
 }
 
 func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, error) {
@@ -97,39 +97,32 @@ func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, erro
 	backend := cmp.Or(reader.Engine, c.Engine.Backend)
 	setIf(knowsHardware, tunable.GPU, gpu)
 	setIf(knowsHardware && !logsModel, tunable.Model, model)
-	setIf(
-		knowsHardware && reader.HasCommand() && !logsModel && c.Latency.Weights != "",
-		tunable.Weights,
-		c.Latency.Weights,
-	)
+	setIf(knowsHardware && reader.HasCommand() && !logsModel && c.Latency.Weights != "",
+		tunable.Weights, c.Latency.Weights)
 	setIf(reader.Engine == "", tunable.Engine, backend)
-	setIf(
-		reader.Engine == "" || (pools[0].Command().Version == "" && backend == c.Engine.Backend),
-		rulesKey,
-		c.Engine.Rules,
-	)
-	setIf(!slices.Contains(reader.reportedKeys, tunable.TensorParallel), tunable.TensorParallel, c.Engine.TensorParallelSize)
+	setIf(reader.Engine == "" || (pools[0].Command().Version == "" && backend == c.Engine.Backend),
+		rulesKey, c.Engine.Rules)
+	setIf(!slices.Contains(reader.reportedKeys, tunable.TensorParallel), tunable.TensorParallel,
+		c.Engine.TensorParallelSize)
 	return reader, nil
 }
 
-// hardwareOf returns the keys of a server's GPU and model, as far as the catalogues have them. A report chooses no
-// files to read.
+// hardwareOf returns the keys of a server's GPU and model, if the catalogues have them. Other names are ignored, so
+// that a report cannot cause a file to be read.
 func hardwareOf(s *trace.Server) map[string]string {
 	hardwareByKey := map[string]string{}
 	if gpu, err := gpus.Find(s.GPU); err == nil {
 		hardwareByKey[tunable.GPU] = gpu.Name
 	}
-	model := cmp.Or(
-		gjson.ParseBytes(s.Args["model_path"]).Str,
-		gjson.ParseBytes(s.Args["model"]).Str,
-	)
+	model := cmp.Or(gjson.ParseBytes(s.Args["model_path"]).Str, gjson.ParseBytes(s.Args["model"]).Str)
 	if _, err := arch.Find(model); err == nil {
 		hardwareByKey[tunable.Model] = path.Base(model)
 	}
 	return hardwareByKey
 }
 
-// resolve returns the configuration of some servers alone, resolved as far as it is valid.
+// resolve builds a configuration from the fleet's commands and r.arguments alone, and resolves it as far as it is
+// valid.
 func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	c := new(Defaults())
 	c.loader = r.userConfig.loader
@@ -140,17 +133,16 @@ func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	}
 	c.applyArguments(&r.arguments)
 	_ = c.Resolve() // the user's own keys may make it valid
-	if r.Log == nil &&
-		c.pools()[0].deployment().Approximated() &&
+	if r.Log == nil && c.pools()[0].deployment().Approximated() &&
 		fleet.Pools[0].Command().Value("block-size") != "" {
-		// vLLM reports the smallest block of its groups, which the simulation of this model does not have.
+		// vLLM reports the smallest block size among its KV cache groups, but this model is simulated without groups.
 		r.reportedKeys = slices.DeleteFunc(r.reportedKeys, func(key string) bool { return key == tunable.BlockSize })
 		return r.resolve(fleet.Without(func(_, _, key string) bool { return key == tunable.BlockSize }))
 	}
 	return c, nil
 }
 
-// withoutDefaults drops the flags whose values would be derived anyway, so that another GPU gets its own.
+// withoutDefaults drops the flags whose values would be derived anyway, so that they are derived anew for another GPU.
 func (r *reportReader) withoutDefaults(c *Config) *Config {
 	if r.Log != nil && !r.Log.HasDefaults {
 		return c
@@ -173,7 +165,8 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 	return c
 }
 
-// runsAlike reports whether two commands give the same servers. Without a GPU, its defaults are not known.
+// runsAlike reports whether the commands of two configurations give the same servers. Without a GPU the defaults of
+// derivable keys are unknown, so both commands must set the same ones.
 func runsAlike(a, b *Config) bool {
 	recordA := a.userServers.commandRecord
 	recordB := b.userServers.commandRecord
@@ -181,7 +174,7 @@ func runsAlike(a, b *Config) bool {
 	return slices.Equal(recordA.Unmodelled, recordB.Unmodelled) &&
 		slices.EqualFunc(a.pools(), b.pools(), func(p, q *pool) bool {
 			facts := p.deployment().Facts
-			facts.AttentionBackend = q.deployment().Facts.AttentionBackend // it counts only if it changes the blocks
+			facts.AttentionBackend = q.deployment().Facts.AttentionBackend // matters only through the block count
 			return reflect.DeepEqual(facts, q.deployment().Facts) &&
 				!slices.ContainsFunc(compared, func(key string) bool {
 					key = toCommonKey(key)
@@ -192,7 +185,8 @@ func runsAlike(a, b *Config) bool {
 		})
 }
 
-// effectiveValue returns what the servers of a resolved pool have for a common key, also if that is null or empty.
+// effectiveValue returns, as text, the value that a resolved pool uses for a common key. Null and empty values are put
+// in words.
 func (p *pool) effectiveValue(key string) string {
 	if v := p.deployment().InEffect(key); v != nil {
 		return fmt.Sprint(v)
@@ -203,7 +197,8 @@ func (p *pool) effectiveValue(key string) string {
 	return "none"
 }
 
-// readReport returns what a report says of its servers, and their configuration alone.
+// readReport returns a report's description of its servers, and the configuration that [reportReader.resolve] builds
+// for them.
 func (c *Config) readReport(report *serverinfo.Report) (*serverDescription, *Config, error) {
 	reader, err := c.newReportReader(report)
 	if err != nil {
@@ -245,8 +240,8 @@ func (c *Config) readReport(report *serverinfo.Report) (*serverDescription, *Con
 	return description, serverConfig, nil
 }
 
-// applyReport makes a report one of the descriptions. If isMeasured, the user's keys describe the very servers that
-// made it, and otherwise they may ask what a change would do.
+// applyReport makes a report one of the descriptions. If isMeasured is set, the user's keys describe the servers that
+// made the report. Otherwise the keys may describe a change to those servers.
 func (c *Config) applyReport(report *serverinfo.Report, isMeasured bool) error {
 	description, serverConfig, err := c.readReport(report)
 	if err != nil {
@@ -269,10 +264,11 @@ func (c *Config) applyReport(report *serverinfo.Report, isMeasured bool) error {
 
 	// The reported KV cache is matched to the user's configuration, with the report's values in place of the user's.
 	if isMeasured {
+		// The user's weights are kept, because a reported quantization method need not tell their format.
 		replaced := slices.DeleteFunc(slices.Clone(description.reportedKeys), func(key string) bool {
 			return key == tunable.Weights
-		}) // a quantization method need not tell the weights' format
-		point, _ := (&Base{c}).Without(replaced...).Resolve() // as in reportReader.resolve
+		})
+		point, _ := (&Base{c}).Without(replaced...).Resolve() // resolved as far as it is valid
 		serverConfig = point.Config
 	}
 
@@ -281,8 +277,9 @@ func (c *Config) applyReport(report *serverinfo.Report, isMeasured bool) error {
 	return nil
 }
 
-// cacheOf returns the simulated blocks that the KV cache of a report holds, or 0, and a function that formats a number
-// of them. Tokens are exact, but engines count them in their own ways beside windows and states, so bytes stand in.
+// cacheOf returns the size of a report's KV cache in simulated blocks, or 0, and a function that formats a number of
+// blocks. It prefers the size in tokens, which is exact. For a log of a model with sliding-window or Mamba layers it
+// uses bytes, because engines count such a model's tokens in their own ways.
 func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, formatSize func(blocks float64) string) {
 	inTokens := func(blocks float64) string {
 		return human.Count(blocks*float64(cmp.Or(r.BlockSize, deployment.Engine.BlockSize))) + " tokens"
@@ -298,16 +295,15 @@ func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, f
 	case log != nil && log.CacheTokens > 0 && !capacity.Hybrid(deployment.Sharded):
 		return int(log.CacheTokens) / max(1, deployment.Engine.BlockSize), inTokens
 	case log != nil && log.Memory.CacheBytes != nil && (log.Ready || !log.Memory.Lacking):
-		return int(min(
-			(*log.Memory.CacheBytes-deployment.Memory.States)/deployment.Memory.BlockBytes,
-			math.MaxInt32,
-		)), inBytes
+		return int(min((*log.Memory.CacheBytes-deployment.Memory.States)/deployment.Memory.BlockBytes,
+			math.MaxInt32)), inBytes
 	}
 	return 0, nil
 }
 
-// observeCache takes the KV cache of a report as that of some resolved servers. A command without a GPU memory
-// utilization means the default one.
+// observeCache records the report's KV cache as observed on the resolved servers, with warnings if its size is
+// implausible. With hasCommand, the GPU memory utilization counts as known, because a command that omits it uses the
+// default.
 func (s *serverDescription) observeCache(report *serverinfo.Report, servers *Config, hasCommand bool) {
 	pools := servers.pools()
 	deployment := pools[0].deployment()
@@ -341,15 +337,16 @@ func (s *serverDescription) observeCache(report *serverinfo.Report, servers *Con
 	}
 }
 
-// WithReport returns a copy of b that a report of its servers completes. It is for this module's own packages.
+// WithReport returns a copy of b whose unset keys are filled in from a report of its servers. It is for this module's
+// own packages.
 func (b *Base) WithReport(report *serverinfo.Report) (*Base, error) {
 	next := b.clone()
 	err := next.config.applyReport(report, true)
 	return next, cmp.Or(err, next.config.keyTracker.Err())
 }
 
-// Differences compares a report with the configuration, key by key. Another engine, model or topology is the only
-// difference, since all others follow. It is for this module's own packages.
+// Differences compares a report with the configuration, key by key. If the engine, model or topology differs, it
+// returns only that difference, since the others follow from it. It is for this module's own packages.
 func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.Difference, err error) {
 	reader, err := p.newReportReader(report)
 	if err != nil {
@@ -400,10 +397,8 @@ func (p Point) Differences(report *serverinfo.Report) (differences []serverinfo.
 			})
 			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) &&
 				key != tunable.Model && key != tunable.Drafts && !isUnread
-			countsReplicas := key == tunable.DataParallel && reportedPool.numInstances > 1 // they were compared above
-			if isComparable &&
-				!countsReplicas &&
-				configuredPool.keyTracker.States(key) &&
+			countsReplicas := key == tunable.DataParallel && reportedPool.numInstances > 1 // replicas were compared above
+			if isComparable && !countsReplicas && configuredPool.keyTracker.States(key) &&
 				reportedPool.effectiveValue(key) != configuredPool.effectiveValue(key) {
 				differences = append(differences, differs(key)...)
 			}

@@ -44,7 +44,7 @@ func (s *Serving) Stepper(notify func(simulate.News)) *simulate.Stepper {
 // and a rank's KV capacity, in the largest pool.
 func (s *Serving) ContextTokens() int { return s.server.ContextTokens() }
 
-// Engine returns the engine that stands for the service in its metrics: that of the last pool.
+// Engine returns the engine settings that the service's metrics report, which are those of the last pool.
 func (s *Serving) Engine() engine.Settings {
 	pools := s.config.pools()
 	return pools[len(pools)-1].deployment().Engine

@@ -24,7 +24,7 @@ import (
 // Options control how a run executes. Apart from Trace, none of them changes a result.
 type Options struct {
 	Tool      rundir.Tool // the program, for run.json
-	Overwrite bool        // a finished run may replace the one in the folder; any other goes beside it
+	Overwrite bool        // a finished run may replace the folder's run; an unfinished one goes beside it
 	Workers   int         // goroutines that advance instances; 0: GOMAXPROCS
 	Stepwise  bool        // disable running ahead and visit every instant, for tests
 	// Trace, if set, is simulated instead of the configured trace. Runs may share it.
@@ -41,10 +41,11 @@ type Options struct {
 	// Progress, if set, is called periodically with the numbers of ended and total calls, from the
 	// goroutine of Run.
 	Progress func(ended, calls int)
-	// PolicyLog, if set, receives the error output of the policy program. Otherwise errors quote its end.
+	// PolicyLog, if set, receives the error output of the policy program. Otherwise errors quote the end of that
+	// output.
 	PolicyLog io.Writer
 
-	predictionDir string                           // set for the prediction of a replay: the folder in which it ends up
+	predictionDir string                           // the final folder of a replay's prediction, or ""
 	onTask        func(startMs float64, good bool) // see [run.Options]
 }
 
@@ -53,7 +54,7 @@ type Result struct {
 	Summary  *metrics.Summary
 	Info     *rundir.Info
 	Dir      string           // folder of the files; "" if none were written
-	Findings metrics.Findings // those of the summary
+	Findings metrics.Findings // the same as Summary.Findings
 }
 
 // runFolder holds the files of a run in progress. Any goroutine may abort it.
@@ -161,11 +162,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 
 	if err == nil {
 		_, cfg.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
-		err = cmp.Or(
-			ctx.Err(),
-			cfg.fillRunInfo(plan, o.Tool),
-			frommetrics.SaveWithRun(s.trace, options.Draft),
-		)
+		err = cmp.Or(ctx.Err(), cfg.fillRunInfo(plan, o.Tool), frommetrics.SaveWithRun(s.trace, options.Draft))
 	}
 	if err != nil {
 		return err

@@ -60,7 +60,7 @@ func sumOverInstances(pools []*pool, perInstance func(*pool) int) (sum int64, la
 
 func (p *pool) ranksPerInstance() int { return p.Engine.DPSize }
 
-// checkSizes rejects valid pools that together cannot fit in memory.
+// checkSizes rejects valid pools that together are too large for the simulator's memory.
 func (c *Config) checkSizes() error {
 	tooMany := func(p *pool, want string) error {
 		instances, key := p.maxInstances()
@@ -71,33 +71,29 @@ func (c *Config) checkSizes() error {
 	if ranks, p := sumOverInstances(pools, (*pool).ranksPerInstance); ranks > cluster.MaxRanks {
 		return tooMany(p, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks))
 	}
-	if instances, p := sumOverInstances(pools, func(*pool) int { return 1 }); c.isServing &&
-		instances > maxServedInstances {
-		return tooMany(p,
-			fmt.Sprintf(
-				"small enough for the %s instances whose metrics fit in a server's memory (it would have %s in all)",
-				human.Count(maxServedInstances), human.Count(float64(instances))))
+	if instances, p := sumOverInstances(pools, func(*pool) int { return 1 }); c.isServing && instances > maxServedInstances {
+		return tooMany(p, fmt.Sprintf(
+			"small enough for the %s instances whose metrics fit in a server's memory (it would have %s in all)",
+			human.Count(maxServedInstances), human.Count(float64(instances))))
 	}
 	return nil
 }
 
-// checkTrialSize rejects a size of one pool with which the service cannot fit in memory.
+// checkTrialSize rejects a size of one pool that makes the fleet too large for the simulator's memory. It modifies that
+// pool.
 func checkTrialSize(pools []*pool, poolIndex, instances int) error {
 	p := pools[poolIndex]
 	p.numInstances, p.Cluster.Scaling.Policy = instances, fleet.None
 	if ranks, _ := sumOverInstances(pools, (*pool).ranksPerInstance); ranks > cluster.MaxRanks {
-		return usererr.Invalid(
-			"--instances",
-			instances,
-			cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks),
-		)
+		return usererr.Invalid("--instances", instances,
+			cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranksPerInstance(), ranks))
 	}
 	return nil
 }
 
-// startAtMinimum starts each pool that scales with at least cluster.scaling.min instances, unless the user
-// has given it a size. A deployment's replicas are no such size, because its autoscaler owns them. Under the
-// Planner, every pool starts with at least its min_endpoint.
+// startAtMinimum starts each pool that scales with at least cluster.scaling.min instances, unless the user has given it
+// a size. A deployment's replica count does not count as such a size, because its autoscaler controls that count. Under
+// the Planner, every pool starts with at least its min_endpoint.
 func (c *Config) startAtMinimum() {
 	for _, p := range c.pools() {
 		minInstances := p.minInstances()

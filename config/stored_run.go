@@ -21,26 +21,26 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// storedRun is the run whose run.json a configuration was read from. It is nil for other
-// configurations, and its methods accept that.
+// storedRun is the run whose run.json a configuration was read from. It is nil for other configurations, and all of its
+// methods except origin accept a nil receiver.
 type storedRun struct {
 	file   string
-	trace  *rundir.Trace  // nil if its configuration is used for other requests
-	traces []rundir.Trace // all that it names
+	trace  *rundir.Trace  // the trace to repeat; nil if the configuration is used for other requests
+	traces []rundir.Trace // all traces that the file names
 	inputs []rundir.Input
-	leaves []keys.Leaf    // the keys that it did not derive
+	leaves []keys.Leaf    // the keys that the run did not derive
 	policy *rundir.Policy // nil if it had no policy program
 	// engines holds its resolved engines by the key of their pool, "" for the common one.
 	engines map[string]engine.Settings
 	// ungroupedEngines holds its engines in the same way, unless it had KV cache groups.
 	ungroupedEngines map[string]*ungroupedEngine
-	// If the file does not say which settings were derived, all count as the user's.
+	// lacksDerivedList means that the file does not say which settings were derived, so all count as the user's.
 	lacksDerivedList bool
-	hasStaleDerived  bool // it lacks that list and was itself run with a changed engine
+	hasStaleDerived  bool // the run kept an older run's derived values although its engine had changed
 }
 
-// adviceOfFindings returns the advice of a stored run's findings by their texts. Up to version 0.10.0, only the summary
-// has the advice of the notes in run.json. Without a summary, the notes are shown whole.
+// adviceOfFindings returns the advice of a stored run's findings by their texts. Up to version 0.10.0, run.json stored
+// notes without marking their advice, which only the summary did. Without a summary, the notes are shown in full.
 func adviceOfFindings(dir string) map[string]advice.Advice {
 	var summary struct{ Findings metrics.Findings }
 	text, err := os.ReadFile(filepath.Join(dir, rundir.SummaryFile))
@@ -57,7 +57,7 @@ func adviceOfFindings(dir string) map[string]advice.Advice {
 	return adviceByText
 }
 
-// readRun applies a run.json, and takes the settings that it lists as derived back.
+// readRun applies a run.json, and unsets the keys that it lists as derived.
 func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) error {
 	var info rundir.Info
 	if err := jsonfield.UnmarshalText(text, &info); err != nil {
@@ -119,7 +119,7 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 	}
 
 	c.keepHostRates(info.Derived)
-	if !c.Cluster.isDisaggregated() { // it transferred nothing
+	if !c.Cluster.isDisaggregated() { // the run transferred no KV
 		c.keyTracker.Forget(transferModeKey)
 	}
 	c.keepEarlierRules()
@@ -127,10 +127,7 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 	if !info.CacheGroups {
 		stored.ungroupedEngines = map[string]*ungroupedEngine{}
 		for _, p := range c.pools() {
-			stored.ungroupedEngines[p.engineKey()] = &ungroupedEngine{
-				keys.Copy(p.Engine),
-				keys.Copy(p.Latency),
-			}
+			stored.ungroupedEngines[p.engineKey()] = &ungroupedEngine{keys.Copy(p.Engine), keys.Copy(p.Latency)}
 		}
 	}
 
@@ -158,7 +155,8 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 	return nil
 }
 
-// keepEarlierRules selects the only rule that a version had, where the run depends on a key that it did not know.
+// keepEarlierRules keeps the behaviour of a stored run that predates a key, by giving the key the value that matches
+// the earlier version.
 func (c *Config) keepEarlierRules() {
 	g := &c.Cluster.GlobalRouter
 	if g.Mode == "bucket_score" && !c.keyTracker.Wrote("cluster.global_router.distance") {
@@ -174,9 +172,7 @@ func (c *Config) keepEarlierRules() {
 	// Versions that stored no spread varied the lengths of a job or benchmark with more requests than this.
 	const maxEqualRequests = 1000
 	isLarge := c.Limits.Requests != nil && *c.Limits.Requests > maxEqualRequests
-	if isLarge &&
-		c.Trace.isAssumed() &&
-		c.Trace.Spread == nil &&
+	if isLarge && c.Trace.isAssumed() && c.Trace.Spread == nil &&
 		frommeans.DefaultsToFixedLengths(&c.Arrival, c.Metrics, c.Limits) {
 		c.Trace.Spread = new(frommeans.DefaultSpread)
 	}
@@ -202,7 +198,7 @@ func changesEngine(tracker *keys.Reading) bool {
 	return slices.ContainsFunc(tracker.Overrides(), engineInputPattern.MatchString)
 }
 
-// repeatedTrace returns the trace of the run if the configuration that tracker reads repeats it, or else nil.
+// repeatedTrace returns the stored run's trace if the run is being repeated on it, or else nil.
 func (s *storedRun) repeatedTrace(tracker *keys.Reading) *rundir.Trace {
 	overridden := func(key string) bool { return keys.Within(key, "trace.path") }
 	if s == nil || slices.ContainsFunc(tracker.Overrides(), overridden) {
@@ -211,7 +207,8 @@ func (s *storedRun) repeatedTrace(tracker *keys.Reading) *rundir.Trace {
 	return s.trace
 }
 
-// readAsLogged reports whether t is a request log that the run read before versions filled the gaps of logs.
+// readAsLogged reports whether t is a request log that the stored run read with a version that did not yet fill the
+// gaps in logs. It returns false if an argument sets trace.rows.
 func (s *storedRun) readAsLogged(t trace.Trace, tracker *keys.Reading) bool {
 	if s == nil || t.Report().Summary == "" || slices.Contains(tracker.Overrides(), "trace.rows") {
 		return false
@@ -221,8 +218,8 @@ func (s *storedRun) readAsLogged(t trace.Trace, tracker *keys.Reading) bool {
 	})
 }
 
-// keepsDerived reports whether settings that an earlier run derived from other inputs count as the
-// user's, because its run.json does not list them.
+// keepsDerived reports whether the run keeps stale derived values: the engine has changed, but the run.json does not
+// list the derived keys, so they count as the user's.
 func (s *storedRun) keepsDerived(tracker *keys.Reading) bool {
 	return s != nil && s.lacksDerivedList && (s.hasStaleDerived || changesEngine(tracker))
 }

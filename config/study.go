@@ -101,9 +101,7 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 	}
 
 	study.results.Pool = pools[study.poolIndex]
-	if study.results.Pool.Job == fleet.Aggregated &&
-		sizing.Pool != "" &&
-		sizing.Pool != study.results.Pool.Bucket {
+	if study.results.Pool.Job == fleet.Aggregated && sizing.Pool != "" && sizing.Pool != study.results.Pool.Bucket {
 		study.noEffectFindings.Join(metrics.NoEffect("--pool", "the fleet is not disaggregated"))
 	}
 	return study, nil
@@ -178,9 +176,7 @@ func (s *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	defer cancel(nil)
 
 	if calls := s.configuredRun.trace.Report().Calls; s.progress != nil {
-		s.runner.Progress = func(done int) {
-			s.progress(done*calls, len(s.results.Trials)*calls)
-		}
+		s.runner.Progress = func(done int) { s.progress(done*calls, len(s.results.Trials)*calls) }
 	}
 
 	// The trials run in the background, beside the configured run, and share its trace.
@@ -217,9 +213,7 @@ func (s *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 func (s *Study) runTrial(ctx context.Context, i int) (err error) {
 	plan, t := *s.configuredRun.run.Plan(), &s.results.Trials[i]
 	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
-	plan.Pools[s.poolIndex].Instances, plan.Pools[s.poolIndex].Scaling.Policy =
-		t.Instances,
-		fleet.None
+	plan.Pools[s.poolIndex].Instances, plan.Pools[s.poolIndex].Scaling.Policy = t.Instances, fleet.None
 	t.EndMs, err = s.runner.Rows(ctx, &plan, s.configuredRun.trace, t.Row, t.Task)
 	if err != nil {
 		return usererr.New("with %d instances, %w", t.Instances, err)

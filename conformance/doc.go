@@ -3,7 +3,7 @@
 // case below the folder that the environment variable REPRISE_ORACLE names, relative to the module
 // root. reference/long_cases.py recorded the bundled cases whose folders end in -long.
 //
-// reference/vllm_tiers.py and reference/sglang_tiers.py recorded those of cache tiers, which must agree
+// reference/vllm_tiers.py and reference/sglang_tiers.py recorded the cases of cache tiers, which must agree
 // within limits instead of exactly.
 //
 // testdata/planner has decisions of the Planner of NVIDIA Dynamo 1.6.1, and REPRISE_PLANNER names a folder with more.
@@ -14,7 +14,7 @@
 //
 // # Known differences
 //
-// docs/models.md has the main differences from the real engines. These are those from AISimulate:
+// docs/models.md has the main differences from the real engines. Reprise differs from AISimulate as follows:
 //
 //   - A request that can never run is rejected. AISimulate stalls or fails.
 //   - Percentiles of gaps and token rates are exact; AISimulate's are off by up to 0.1 %. An undefined

@@ -8,14 +8,14 @@ import (
 
 // Acceptance decides how many draft tokens are accepted in speculative decoding.
 type Acceptance interface {
-	// Tokens verifies drafts for a request that has generated outputs tokens, and returns the number
-	// of new tokens, from 1 to drafts + 1. A rank calls it once per verification, in scheduling
-	// order, and always passes the same copy of the request.
+	// Tokens verifies a request's draft tokens and returns the number of new tokens, from 1 to drafts + 1. outputs is
+	// the number of tokens that the request has generated so far. A rank calls Tokens once per verification, in
+	// scheduling order, and always passes the same copy of the request.
 	Tokens(r *Request, outputs, drafts int32) int32
 }
 
-// Drafter is an [Acceptance] whose drafter may offer fewer tokens than configured, as
-// an n-gram lookup does. Only synchronous scheduling can make use of that.
+// Drafter is an [Acceptance] whose drafter may offer fewer tokens than configured, as an n-gram lookup does. Only
+// synchronous scheduling can make use of a shorter offer.
 type Drafter interface {
 	// Drafts returns how many tokens are offered for the request's next pass.
 	Drafts(r *Request, maxDrafts int32) int32
@@ -65,8 +65,9 @@ func (a *rateAcceptance) Tokens(_ *Request, _, drafts int32) int32 {
 	return n
 }
 
-// recordedAcceptance replays a trace's acceptance lengths, the tokens that each pass yielded. It looks them up by
-// output position, so that a preemption, a truncated burst or a different batch does not shift later entries.
+// recordedAcceptance replays a trace's acceptance lengths: the number of tokens that each pass yielded. The lengths are
+// looked up by output position, so that a preemption, a truncated burst or a different batch does not shift later
+// entries. A request without a record uses the fallback.
 type recordedAcceptance struct{ fallback *rateAcceptance }
 
 // recordCursor is a place in [Request.Accepted]: the index of an entry, and the output position at which it starts.
@@ -75,7 +76,8 @@ type recordCursor struct {
 	started              bool
 }
 
-// Tokens returns what is left of the recorded pass that covers the next output, or 1 outside the record.
+// Tokens returns the remaining tokens of the recorded pass that covers the next output, at most drafts + 1. Outside the
+// record, it returns 1.
 func (a recordedAcceptance) Tokens(r *Request, outputs, drafts int32) int32 {
 	if r.Accepted == nil {
 		return a.fallback.Tokens(r, outputs, drafts)

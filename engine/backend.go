@@ -35,7 +35,7 @@ type RuleSet struct {
 	Unchecked func(*Settings) string
 	// Pads: outside attention, each rank of a [Group] is padded to the token count of the busiest rank.
 	Pads bool
-	// PricesOwnPhase: a prefill pool pays no decode time, a decode pool no prefill time.
+	// PricesOwnPhase: decoding takes no time in a prefill pool, and prefill takes no time in a decode pool.
 	PricesOwnPhase bool
 	// ChainsFreePasses: a zero-duration pass ends immediately, and the next one starts before further
 	// requests arrive at the same instant.
@@ -69,7 +69,7 @@ func Register(b Builder) {
 	slices.SortFunc(builders, func(a, b Builder) int { return cmp.Compare(a.Backend, b.Backend) })
 }
 
-// Builders lists the backends by name.
+// Builders returns the registered backends, sorted by name.
 func Builders() []Builder { return slices.Clone(builders) }
 
 // Builder returns the backend that the settings name.

@@ -2,7 +2,7 @@ package engine
 
 import "cmp"
 
-// Balanced is a rank whose prompts a [Group] can line up with those of the other ranks.
+// Balanced is a rank whose prompts a [Group] can hold back, so that all ranks compute prompts in the same step.
 type Balanced interface {
 	// Pending reports whether the next pass could compute a prompt, and whether it would decode.
 	Pending() (prompt, decodes bool)
@@ -26,8 +26,9 @@ func (g *Group) configureBalancer(s *AttentionDP) {
 	}
 }
 
-// holdPrompts counts a step and reports whether that step must compute no prompt. Prompts wait only while all ranks
-// have something to decode, and are let go whenever the counter of the case at hand wraps around to 0.
+// holdPrompts counts a step and returns true if that step must compute no prompt. Prompts wait only while all ranks
+// have something to decode. They are released when a counter wraps around to 0: batchingSteps if every rank has a
+// prompt, and otherwise waitedSteps.
 func (b *promptBalancer) holdPrompts(members []groupMember) bool {
 	allHavePrompts := true
 	allDecode := true

@@ -36,12 +36,8 @@ func (s *Settings) checkShared() error {
 		checkCount(&problems, "decode_context_parallel_size", *n, maxRanks)
 	}
 	if bytes := s.KVCacheBytesPerToken; bytes != nil {
-		problems.Check(
-			*bytes > 0 && *bytes <= math.MaxFloat64,
-			"kv_cache_bytes_per_token",
-			*bytes,
-			"a finite number above 0",
-		)
+		problems.Check(*bytes > 0 && *bytes <= math.MaxFloat64,
+			"kv_cache_bytes_per_token", *bytes, "a finite number above 0")
 	}
 	problems.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "at least 0")
 
@@ -93,7 +89,8 @@ func (s *Settings) checkSections(set RuleSet) error {
 	return problems.Err()
 }
 
-// firstNonDefault returns the first key in which a section differs from its defaults.
+// firstNonDefault returns the first key in which a section differs from its defaults, and the section's value for that
+// key. There must be such a key.
 func firstNonDefault(section, defaults any) (key string, value any) {
 	v, d := reflect.ValueOf(section), reflect.ValueOf(defaults)
 	i := 0

@@ -28,15 +28,19 @@ type Coupled interface {
 // have the same numbers of scheduled and of completed passes.
 type Group struct {
 	members         []groupMember
-	prefillInterval int             // prefills start in every prefillInterval-th step
-	padsRanks       bool            // see [RuleSet]
-	waveSteps       int             // steps since all ranks were last empty; prefills start when it is a multiple of prefillInterval
-	expectsRequest  bool            // a request is about to be submitted; see Expect
-	deadRank        Rank            // the rank that returned Died
-	balancer        *promptBalancer // nil: prompts run as they come
-	scratchPass     Pass
-	scratchStretch  Stretch
-	scratchWork     [1]latency.Pass // for staysIdle
+	prefillInterval int  // prefills start in every prefillInterval-th step
+	padsRanks       bool // see [RuleSet]
+
+	// waveSteps counts the steps since all ranks were last empty. Prefills start when it is a multiple of
+	// prefillInterval.
+	waveSteps int
+
+	expectsRequest bool            // a request is about to be submitted; see Expect
+	deadRank       Rank            // the rank that returned Died
+	balancer       *promptBalancer // nil: prompts run as they come
+	scratchPass    Pass
+	scratchStretch Stretch
+	scratchWork    [1]latency.Pass // for staysIdle
 
 	repeatingRanks   []int // the ranks that have work in steady rounds; see [Repeater]
 	lastUnsteadyRank int   // the rank that last ruled steady rounds out, and is asked first
@@ -47,7 +51,7 @@ type groupMember struct {
 	Rank
 	rester    Rester
 	coupled   Coupled  // nil if the rank does not implement it
-	repeater  Repeater // likewise
+	repeater  Repeater // nil if the rank does not implement it
 	isResting bool     // idle in the last step or stretch
 }
 
@@ -160,13 +164,13 @@ func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
 	return decision
 }
 
-// resizePeers returns room for the work of ranks 1 and up, in the storage of peers.
+// resizePeers resizes peers to one element for each of ranks 1 and up, reusing its storage if possible.
 func (g *Group) resizePeers(peers []latency.Pass) []latency.Pass {
 	n := len(g.members) - 1
 	return slices.Grow(peers[:0], n)[:n]
 }
 
-// workOf returns where the work of a rank belongs: in first for rank 0, and otherwise in peers.
+// workOf returns a pointer to the work of a rank: the argument first for rank 0, and otherwise an element of peers.
 func workOf(rank int, first *latency.Pass, peers []latency.Pass) *latency.Pass {
 	if rank == 0 {
 		return first

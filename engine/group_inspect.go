@@ -12,8 +12,8 @@ func (g *Group) Shares(dst []Share) []Share { return g.appendShares(dst, false) 
 // Chunks implements [ChunkLister], rank by rank.
 func (g *Group) Chunks(dst []Share) []Share { return g.appendShares(dst, true) }
 
-// appendShares appends the shares of the ranks that computed in the last pass, each marked with its rank. If
-// chunksSuffice is set, a rank may leave out the requests that only decode.
+// appendShares appends a [Share], marked with its rank, for each request of the last pass. If chunksSuffice is set, a
+// rank may leave out the requests that only decode.
 func (g *Group) appendShares(dst []Share, chunksSuffice bool) []Share {
 	for i, m := range g.members {
 		if m.isResting {

@@ -35,7 +35,8 @@ type Request struct {
 	// at MaxTokens. Some schedulers plan with the client's parameters.
 	ClientLimit int32
 	IgnoreEOS   bool
-	// NoPriority: the client sent none. Priority is then 0, which is vLLM's default, but SGLang serves it last.
+	// NoPriority: the client sent no priority. Priority is then 0, which is vLLM's default, but SGLang serves such a
+	// request last.
 	NoPriority bool
 }
 
@@ -101,7 +102,8 @@ func (fx *Effects) MarkRank(from, rank int) {
 // Reset removes all events and keeps the storage.
 func (fx *Effects) Reset() { fx.Events, fx.Blocks = fx.Events[:0], fx.Blocks[:0] }
 
-// Pass is a scheduled forward pass. [Rank.Schedule] fills it in, except for the two inputs, which a [Group] sets.
+// Pass is a scheduled forward pass. [Rank.Schedule] fills it in, except for the inputs Throttled and HoldsPrompts,
+// which a [Group] sets.
 type Pass struct {
 	Index     int          // per rank, from 0
 	Cost      latency.Pass // the work that the latency model times
@@ -177,8 +179,8 @@ type Rank interface {
 	// that the last may end requests. It returns false if the next pass needs Schedule. At depth d,
 	// at most d−1 passes may be in flight.
 	Stretch(limit int, s *Stretch) bool
-	// Skip commits the first n passes of the last stretch, with the effect of n calls of Schedule. No
-	// work is left out, and the caller must still complete them.
+	// Skip commits the first n passes of the last stretch, with the effect of n calls of Schedule. No work is left out,
+	// and the caller must still complete these passes.
 	Skip(n int)
 	// Quiet reports whether the rank ignores arrivals: a request submitted now would leave the next
 	// decision unchanged, because admission is blocked until a request ends.

@@ -16,12 +16,12 @@ import (
 // work has one element for each rank. Between SteadyRounds and EndRounds, only Round and
 // [Tiered.Look] may be called.
 type Repeater interface {
-	// SteadyRounds returns how many rounds are sure only to generate tokens, unless the rank is changed from outside.
-	// In a pipeline, the count is a multiple of the passes in flight. If the count is above 0, work describes the first
-	// round's pass, except for its context lengths. The call has no observable effect.
+	// SteadyRounds returns how many rounds are certain to do nothing but generate tokens, unless the rank is changed
+	// from outside. In a pipeline, the count is a multiple of the passes in flight. If the count is above 0, work
+	// describes the first round's pass, except for its context lengths. The call has no observable effect.
 	SteadyRounds(work []latency.Pass) int
-	// Round runs one round, and updates work to the newly scheduled pass. continued is that pass's [Pass.Continued],
-	// and looks says that [Tiered.Look] may have block events to report.
+	// Round runs one round, and updates work to the newly scheduled pass. continued is that pass's [Pass.Continued].
+	// mayHaveEvents is true if [Tiered.Look] may have block events to report.
 	Round(work []latency.Pass, fx *Effects) (continued int, mayHaveEvents bool)
 	// EndRounds is called after n rounds. It appends the tokens that those rounds have not reported as events.
 	EndRounds(n int, dst []Yield) []Yield
@@ -31,8 +31,8 @@ type Repeater interface {
 // that rank, but never Round.
 const Resting = math.MaxInt
 
-// Yield stands for the [Burst] or [Tokens] events of one request in successive rounds. It never includes the request's
-// first token.
+// Yield summarizes, and replaces, the [Burst] or [Tokens] events of one request in successive rounds. It never includes
+// the request's first token.
 type Yield struct {
 	Row    int32
 	Pass   int   // the first pass

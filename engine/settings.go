@@ -30,19 +30,19 @@ type Settings struct {
 
 	Speculative *Speculative `yaml:"speculative" json:"speculative" doc:"speculative decoding, such as MTP or EAGLE" null:"off"`
 
-	// Layout describes the cache of a model with windows or states. It follows from the GPU and the
-	// model, and is no key. If it is nil, all blocks are those of full attention.
+	// Layout describes the cache of a model with sliding windows or Mamba states. It is derived from the GPU and the
+	// model, and is not a configuration key. If it is nil, all blocks belong to full attention.
 	Layout *capacity.Layout `yaml:"-" json:"-"`
-	// Stages is the number of pipeline stages; 0 means 1. It follows from latency.pipeline_parallel_size,
-	// and is no key.
+	// Stages is the number of pipeline stages; 0 means 1. It is derived from latency.pipeline_parallel_size, and is not
+	// a configuration key.
 	Stages int `yaml:"-" json:"-"`
-	// PricedWindow is the [latency.Pass.Window] of the passes. It follows from the latency model, and is
-	// no key.
+	// PricedWindow is the sliding window with which the latency model times the passes ([latency.Pass.Window]). It is
+	// derived from that model, and is not a configuration key.
 	PricedWindow int64 `yaml:"-" json:"-"`
 }
 
-// DCP returns the decode context-parallel size. Ranks do not read it: a simulation gives them a BlockSize
-// that is so many times the stated one.
+// DCP returns the decode context-parallel size. Ranks do not read it: a simulation multiplies the configured BlockSize
+// by this size before it creates them.
 func (s *Settings) DCP() int {
 	if s.DecodeContextParallelSize == nil {
 		return 1

@@ -80,11 +80,8 @@ func (s *Speculative) seed() uint64 {
 func (s *Speculative) validate() error {
 	var problems setting.Problems
 	if methods := []string{"ngram", "eagle", "mtp", "dflash", "dspark"}; !slices.Contains(methods, s.Method) {
-		problems.Add(invalid.Setting(
-			"method",
-			cmp.Or(s.Method, "not set"),
-			invalid.NotAmong("method", s.Method, methods...),
-		))
+		problems.Add(invalid.Setting("method", cmp.Or(s.Method, "not set"),
+			invalid.NotAmong("method", s.Method, methods...)))
 	}
 
 	checkCount(&problems, "num_speculative_tokens", s.NumTokens, maxDrafts)

@@ -11,8 +11,7 @@ const (
 	Stored BlockKind = iota
 	// Evicted: scheduling pass Pass evicted the last copy of the blocks.
 	Evicted
-	// Used: an admission or a load found blocks [0, To) in the pool, and those up to Found in lower
-	// tiers.
+	// Used: an admission or a load found blocks [0, To) in the pool, and blocks [To, Found) in lower tiers.
 	Used
 	// Resumable: the sliding windows and Mamba states at the end of block To-1 are stored, so a hit can end there.
 	Resumable
@@ -68,7 +67,7 @@ type Tiered interface {
 	Look(fx *Effects)
 }
 
-// Packer is a rank whose blocks can be single tokens, too many to name one by one.
+// Packer is a rank whose blocks can be single tokens, too many to list a hash for each.
 type Packer interface {
 	// Pack makes the block hashes in block events and in calls of [Lower] a [token.Packed]. It must precede
 	// the first request.

@@ -28,7 +28,7 @@ type Story struct {
 	decisionLine []byte // the decision's raw log line
 	settings     runSettings
 
-	// Later holds the request's later decisions: in the other pool of a pair, and after crashes.
+	// Later holds the request's later decisions: in the other pool of a prefill/decode pair, and after crashes.
 	Later          []routing.Decision
 	laterLines     []json.RawMessage
 	fromRecordOnly bool // Decision was built from per_request.csv alone
@@ -68,7 +68,8 @@ func Find(dir, request string) (*Story, error) {
 			return nil, recordErr
 		}
 
-		// Where there is a log, a record stands in for a decision only if it has more to tell than a placement.
+		// Fall back on the request's record if the run has no routing log. If the log exists but gave no decision, the
+		// record is used only if it shows more than a single, immediate placement.
 		hasRecord := recordErr == nil && s.Record != nil
 		recordSuffices := hasRecord && (noLog || hasRoutingEvents(s.Record))
 		if !recordSuffices {
@@ -165,10 +166,10 @@ func (s *Story) findRecord(run *rundir.Run, request string) error {
 	}
 }
 
-// maxSuggestions is the number of similar request ids that a notFoundError error lists.
+// maxSuggestions limits the number of similar request ids that a [notFoundError] lists.
 const maxSuggestions = 3
 
-// notFoundError is the error for a request that is not in the log.
+// notFoundError is the error for a request that is missing from the routing log or from per_request.csv.
 type notFoundError struct {
 	request    string
 	similarIDs []string
@@ -187,9 +188,8 @@ func (e *notFoundError) Error() string {
 	return fmt.Sprintf("the run has no request %q. Did you mean %s?", e.request, usererr.Or(e.similarIDs))
 }
 
-// searchLog finds a request's decision in a log and returns its line. It first parses only the lines
-// that contain the request's name, and then all of them. Errors other than [notFoundError] start with a
-// line number.
+// searchLog decodes a request's first decision into d and returns the raw line. For speed, its first pass parses only
+// the lines that contain the request's id. Errors in reading or parsing a line start with the line number.
 func searchLog(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, error) {
 	quotedID, err := json.Marshal(request)
 	if err != nil {

@@ -17,7 +17,6 @@ func formatTarget(d *routing.Decision, id int32) string {
 	return fmt.Sprint(id)
 }
 
-// targetHeading returns the heading of a column of targets.
 func targetHeading(d *routing.Decision) string {
 	if d.Ranks > 1 {
 		return "instance/rank"
@@ -57,14 +56,11 @@ func writeCostTable(b *textBuilder, d *routing.Decision, s *routing.Settings) {
 		"overlap", "prefill blocks", "credit", "decode blocks", "cost")
 	for _, c := range d.Instances {
 		if terms := c.Terms; terms != nil {
-			t.Addf("%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s", chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID),
-				terms.Requests,
-				terms.PrefillTokens,
-				terms.Overlap,
-				formatNumber(terms.PrefillBlocks),
-				formatNumber(terms.Credit),
-				terms.DecodeBlocks,
-				formatOptional(c.Score))
+			t.Addf("%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s",
+				chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID),
+				terms.Requests, terms.PrefillTokens, terms.Overlap,
+				formatNumber(terms.PrefillBlocks), formatNumber(terms.Credit),
+				terms.DecodeBlocks, formatOptional(c.Score))
 		}
 	}
 

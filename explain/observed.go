@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// writeObservedTable lists the instances as cache_aware or llm_d saw them, and the rule that it applied.
+// writeObservedTable lists the instances as the router cache_aware or llm_d saw them, followed by the router's rule.
 func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings) {
-	// The last columns and the rule depend on the policy. These are for cache_aware, and llm_d replaces them.
+	// The last columns and the rule depend on the policy. Start with the ones for cache_aware.
 	headings, cells := []string{"open requests"}, func(c *instanceCandidate) []any {
 		return []any{c.Queue + c.Running}
 	}
@@ -44,11 +44,8 @@ func writeObservedTable(b *textBuilder, d *routing.Decision, s *routing.Settings
 	t := screen.NewTable(append([]string{"", "<" + targetHeading(d), "match"}, headings...)...)
 	for i := range d.Instances {
 		if c := &d.Instances[i]; c.Observed != nil {
-			t.Add(append([]any{
-				chosenMark(d.ChosenInstance, c.ID),
-				formatTarget(d, c.ID),
-				formatNumber(c.Observed.Match),
-			},
+			t.Add(append(
+				[]any{chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID), formatNumber(c.Observed.Match)},
 				cells(c)...)...)
 		}
 	}

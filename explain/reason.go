@@ -24,7 +24,6 @@ type rankingMetric[C any] struct {
 	higherWins bool
 }
 
-// derefScore dereferences an optional score.
 func derefScore(v *float64) (float64, bool) {
 	if v == nil {
 		return 0, false
@@ -91,7 +90,7 @@ var (
 	}
 )
 
-// observedValue reads a value that cache_aware or llm_d logged.
+// observedValue adapts a getter of [routing.Observed], which cache_aware and llm_d log, for use in a [rankingMetric].
 func observedValue(value func(*routing.Observed) float64) func(*instanceCandidate) (float64, bool) {
 	return func(i *instanceCandidate) (float64, bool) {
 		if i.Observed == nil {
@@ -229,8 +228,8 @@ var instanceReasons = map[string]choiceReason[instanceCandidate]{
 	},
 }
 
-// lookupReason looks up the wording of a reason. An unknown reason is shown by its name, and that of a
-// policy program as it is.
+// lookupReason returns the wording for a logged reason. An unknown reason is shown by its name. A reason that a policy
+// program gave is quoted, and never looked up.
 func lookupReason[C any](reasons map[string]choiceReason[C], mode, name string) choiceReason[C] {
 	switch {
 	case mode != routing.Program:

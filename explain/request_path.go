@@ -22,7 +22,8 @@ type layerSettings struct {
 	Prefill, Decode *layerSettings
 }
 
-// bucketAndPool returns the bucket of the decision, and its pool or else the bucket again.
+// bucketAndPool returns the settings of the chosen bucket and of the prefill or decode pool that made the decision.
+// Without such a pool, both results are the bucket's settings.
 func (s *Story) bucketAndPool() (bucket, pool *layerSettings) {
 	c, d := &s.settings.Cluster, &s.Decision
 	bucket = &layerSettings{Prefill: c.Prefill, Decode: c.Decode}
@@ -31,10 +32,7 @@ func (s *Story) bucketAndPool() (bucket, pool *layerSettings) {
 			bucket = &b
 		}
 	}
-	return bucket, cmp.Or(
-		map[string]*layerSettings{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool],
-		bucket,
-	)
+	return bucket, cmp.Or(map[string]*layerSettings{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool], bucket)
 }
 
 // routerSettings returns the settings of the router that made the decision.
@@ -59,7 +57,8 @@ func hasRoutingEvents(r *rundir.Record) bool {
 	return r.Handoff != nil || r.Loss != nil || r.RouterQueueMs > 0 || hasNoInstance
 }
 
-// findLaterDecisions reads the decisions after the first: the second pool of a pair, and retries.
+// findLaterDecisions fills s.Later from the routing log. It skips the scan if the request's record rules out a second
+// decision.
 func (s *Story) findLaterDecisions(run *rundir.Run) error {
 	if s.Record != nil && !hasRoutingEvents(s.Record) {
 		return nil
@@ -84,7 +83,6 @@ func (s *Story) findLaterDecisions(run *rundir.Run) error {
 	return err
 }
 
-// writeDecisions describes every routing decision for the request.
 func (s *Story) writeDecisions(b *textBuilder) {
 	if s.fromRecordOnly {
 		writeParagraph(b, "The run logged no routing decision for it (see output.routing_log).")

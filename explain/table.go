@@ -14,13 +14,10 @@ func writeBucketTable(b *textBuilder, d *routing.Decision) {
 	for i := range d.Buckets {
 		c := &d.Buckets[i]
 		t.Addf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s",
-			chosenMark(d.ChosenBucket, c.ID), c.Name, formatLengthRange(c), formatNumber(c.LengthPenalty),
-			formatNumber(c.Load), formatNumber(c.Miss), formatOptional(c.Score),
-			c.QueueSum,
-			c.Active,
-			formatPercent(c.BlocksUsed, c.BlocksTotal),
-			c.PredictedPrefix,
-			formatOptional(c.DrainMs))
+			chosenMark(d.ChosenBucket, c.ID), c.Name, formatLengthRange(c),
+			formatNumber(c.LengthPenalty), formatNumber(c.Load), formatNumber(c.Miss), formatOptional(c.Score),
+			c.QueueSum, c.Active, formatPercent(c.BlocksUsed, c.BlocksTotal),
+			c.PredictedPrefix, formatOptional(c.DrainMs))
 	}
 
 	b.writeTable(t)
@@ -39,12 +36,8 @@ func writeInstanceTable(b *textBuilder, d *routing.Decision) {
 		}
 		t.Addf("%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s",
 			chosenMark(d.ChosenInstance, c.ID), formatTarget(d, c.ID),
-			formatServerCount(d, c.Queue), c.Running,
-			formatServerCount(d, c.BlocksUsed),
-			formatNumber(c.Load),
-			formatServerCount(d, c.Prefix),
-			formatOptional(c.Score),
-			probed)
+			formatServerCount(d, c.Queue), c.Running, formatServerCount(d, c.BlocksUsed),
+			formatNumber(c.Load), formatServerCount(d, c.Prefix), formatOptional(c.Score), probed)
 	}
 
 	b.writeTable(t)
@@ -66,7 +59,6 @@ func noteTruncated(b *textBuilder, shown, total int) {
 	}
 }
 
-// chosenMark returns an arrow for the chosen candidate.
 func chosenMark(chosen *int32, id int32) string {
 	if chosen != nil && *chosen == id {
 		return "→"
@@ -74,7 +66,6 @@ func chosenMark(chosen *int32, id int32) string {
 	return ""
 }
 
-// formatLengthRange formats the range of a bucket.
 func formatLengthRange(c *bucketCandidate) string {
 	if c.Max == nil {
 		return fmt.Sprintf("%d..", c.Min)
@@ -82,7 +73,6 @@ func formatLengthRange(c *bucketCandidate) string {
 	return fmt.Sprintf("%d..%d", c.Min, *c.Max)
 }
 
-// formatOptional formats a number, or a dash for nil.
 func formatOptional(v *float64) string {
 	if v == nil {
 		return "–"
@@ -90,7 +80,6 @@ func formatOptional(v *float64) string {
 	return formatNumber(*v)
 }
 
-// formatPercent formats part / total as a percentage.
 func formatPercent(part, total int64) string {
 	if total == 0 {
 		return "–"

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// WriteText prints the explanation, wrapped at 100 columns.
+// WriteText prints the explanation. Paragraphs are wrapped at 100 columns, or less on a narrower screen.
 func (s *Story) WriteText(w io.Writer) error {
 	b := textBuilder{width: screen.WidthUpTo(w, math.MaxInt32)}
 	s.writeArrival(&b)
@@ -26,20 +26,17 @@ func (s *Story) WriteText(w io.Writer) error {
 	return err
 }
 
-// writeArrival describes the request and its arrival.
 func (s *Story) writeArrival(b *textBuilder) {
 	d := &s.Decision
 	writeParagraph(b, "Request %s arrived at %s ms with %s%s.",
-		human.Printable(d.RequestID),
-		formatExactMs(d.TimeMs),
-		human.Plural(d.InputLength, "prompt token"),
-		s.formatPromptBlocks())
+		human.Printable(d.RequestID), formatExactMs(d.TimeMs),
+		human.Plural(d.InputLength, "prompt token"), s.formatPromptBlocks())
 	if d.SessionID != "" && d.SessionID != d.RequestID {
 		writeParagraph(b, "It belongs to session %s.", human.Printable(d.SessionID))
 	}
 }
 
-// formatPromptBlocks formats the prompt length in blocks.
+// formatPromptBlocks returns a clause such as ", 3 full blocks of 16", or "" if the block size is unknown.
 func (s *Story) formatPromptBlocks() string {
 	if s.blockSize() < 1 {
 		return ""
@@ -47,12 +44,11 @@ func (s *Story) formatPromptBlocks() string {
 	return fmt.Sprintf(", %s of %d", human.Plural(s.fullBlocks(), "full block"), s.blockSize())
 }
 
-// fullBlocks returns the number of full blocks of the prompt.
 func (s *Story) fullBlocks() int32 {
 	return s.Decision.InputLength / max(s.blockSize(), 1)
 }
 
-// writeBucketChoice describes the global router's decision, if there is more than one bucket.
+// writeBucketChoice describes the global router's decision. It writes nothing if the request went to the only bucket.
 func (s *Story) writeBucketChoice(b *textBuilder) {
 	d := &s.Decision
 	if d.ChosenBucket == nil || d.ChosenBucketName == nil {
@@ -113,10 +109,8 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 	reason := lookupReason(instanceReasons, d.LocalMode, *d.LocalReason)
 	b.WriteByte('\n')
 	writeParagraph(b, "%s %s, by %s, because %s.",
-		human.Capitalize(strings.TrimSpace(d.Pool+" "+targetHeading(d))),
-		formatTarget(d, *d.ChosenInstance),
-		d.LocalMode,
-		reason.clause)
+		human.Capitalize(strings.TrimSpace(d.Pool+" "+targetHeading(d))), formatTarget(d, *d.ChosenInstance),
+		d.LocalMode, reason.clause)
 	if d.Priority != nil {
 		writeParagraph(b, "The program gave it the priority %d; smaller ones are served first.", *d.Priority)
 	}
@@ -129,8 +123,7 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 	writeParagraph(b, "%s", human.Capitalize(reason.formatMargin(winner, others, func(c *instanceCandidate) string {
 		return "instance " + formatTarget(d, c.ID)
 	})))
-	if len(d.Considered) > 0 &&
-		len(d.Considered) < max(len(d.Instances), d.InstancesTotal) {
+	if len(d.Considered) > 0 && len(d.Considered) < max(len(d.Instances), d.InstancesTotal) {
 		writeParagraph(b, "The choice was among %s.", formatInstanceIDs(d.Considered))
 	}
 
@@ -164,7 +157,8 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 	}
 }
 
-// writeRegret describes the regret of the decision, according to the meta stores.
+// writeRegret describes the regret: how many more prompt blocks the best instance had cached than the chosen one. The
+// counts come from KV events under the KV router, and from the meta stores otherwise.
 func (s *Story) writeRegret(b *textBuilder) {
 	d := &s.Decision
 	if d.Regret == nil {
@@ -189,10 +183,8 @@ func (s *Story) writeRegret(b *textBuilder) {
 			cachedPrefix)
 	default:
 		writeParagraph(b, "The instance held %s of the prompt, according to the meta store; the best instance held %d. The regret of the decision is %s (%s).",
-			cachedPrefix,
-			d.BestAvailable,
-			human.Plural(*d.Regret, "block"),
-			human.Plural(*d.Regret*s.blockSize(), "token"))
+			cachedPrefix, d.BestAvailable,
+			human.Plural(*d.Regret, "block"), human.Plural(*d.Regret*s.blockSize(), "token"))
 	}
 }
 
@@ -209,7 +201,6 @@ func (s *Story) writeOutcome(b *textBuilder) {
 	s.writeLatencies(b, s.Record)
 }
 
-// writeCacheHits describes the prompt's cache hits by tier.
 func (s *Story) writeCacheHits(b *textBuilder, tiers *metrics.Tiers) {
 	// The counts are -1 if the sources of the blocks are unknown.
 	if tiers.Miss < 0 {
@@ -259,10 +250,8 @@ func (s *Story) writeLatencies(b *textBuilder, r *rundir.Record) {
 			formatNumber(r.TTFTMs), formatNumber(r.SubmitMs-r.ArrivalMs))
 	default:
 		writeParagraph(b, "First token after %s ms: %s routing, %s waiting, %s prefill.",
-			formatNumber(r.TTFTMs),
-			formatNumber(r.SubmitMs-r.ArrivalMs),
-			formatNumber(r.QueueMs),
-			formatNumber(r.PrefillMs))
+			formatNumber(r.TTFTMs), formatNumber(r.SubmitMs-r.ArrivalMs),
+			formatNumber(r.QueueMs), formatNumber(r.PrefillMs))
 	}
 
 	end := "It ended as " + r.Status.String()
@@ -296,7 +285,7 @@ func writeLatencyParts(b *textBuilder, r *rundir.Record) {
 	}
 }
 
-// splitWinner separates the winner from the other candidates.
+// splitWinner returns the winner and a copy of the other candidates. Both are nil if there is no winner.
 func splitWinner[C any](candidates []C, isWinner func(*C) bool) (*C, []C) {
 	i := slices.IndexFunc(candidates, func(c C) bool { return isWinner(&c) })
 	if i < 0 {
@@ -321,7 +310,6 @@ func writeParagraph(b *textBuilder, format string, args ...any) {
 	}
 }
 
-// writeTable writes a table, indented.
 func (b *textBuilder) writeTable(t *screen.Table) {
 	for _, line := range t.Lines(max(b.width-2, 1)) {
 		fmt.Fprintln(b, strings.TrimRight("  "+line, " "))
@@ -349,7 +337,7 @@ func countWithVerb(n int32, noun string) string {
 	return human.Plural(n, noun) + " were"
 }
 
-// formatInstanceIDs formats instance ids.
+// formatInstanceIDs returns text such as "instance 3" or "instances 1, 2".
 func formatInstanceIDs(ids []int32) string {
 	labels := make([]string, len(ids))
 	for i, id := range ids {

@@ -23,9 +23,10 @@ type Unreleased struct {
 	Request string `json:"request_id"`
 	Task    string `json:"task_id"`
 	Line    int32  `json:"source_line"`
-	// Reasons has more than one entry only if the files of the run cannot tell them apart.
+	// Reasons has more than one entry only if the files of the run do not show which reason applies.
 	Reasons []metrics.Reason `json:"not_released"`
-	// Lost is the first call of the task that did not complete; nil if there is none.
+	// Lost is the task's first failed or cancelled call, or else its last call that did not complete. It is nil if
+	// there is no such call, or if a snapshot is known to have skipped the request.
 	Lost *LostCall `json:"lost_call"`
 }
 
@@ -46,15 +47,16 @@ var whyUnreleased = map[metrics.Reason]string{
 	metrics.NoInstance:        "no working instance was left",
 }
 
-// FindUnreleased explains a request that the run never released. notFoundError is the error from [Find],
-// and is returned for any other request. open opens the run's trace.
+// FindUnreleased explains a request that the run never released. notFound is the error from [Find], and is returned for
+// any other request. open opens the run's trace.
 func FindUnreleased(dir, request string, notFound error, open func() (trace.Trace, error)) (*Unreleased, error) {
 	run, err := rundir.Open(dir)
 	if err != nil || run.Summary.Accounting.NotReleased == 0 {
 		return nil, notFound
 	}
-	if released, err := recordsWhere(run, func(r *rundir.Record) bool { return r.Request == request }); err != nil ||
-		released != nil {
+	if released, err := recordsWhere(run, func(r *rundir.Record) bool {
+		return r.Request == request
+	}); err != nil || released != nil {
 		return nil, notFound
 	}
 
@@ -63,9 +65,7 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 		Reasons: slices.Sorted(maps.Keys(run.Summary.Accounting.Reasons["not_released"])),
 	}
 	t, err := open()
-	if err != nil ||
-		len(run.Info.Traces) != 1 ||
-		run.Info.Traces[0].Digest != rundir.Digest(t) {
+	if err != nil || len(run.Info.Traces) != 1 || run.Info.Traces[0].Digest != rundir.Digest(t) {
 		return nil, u.missingTraceError(dir, run)
 	}
 
@@ -95,8 +95,8 @@ func (u *Unreleased) missingTraceError(dir string, run *rundir.Run) error {
 	return message.Remedy("Name the run's unchanged trace with --trace FILE to see whether this is one of them.")
 }
 
-// narrowReasons keeps the reasons that fit the released calls of the task. downstream holds the request and its
-// dependents.
+// narrowReasons removes the reasons that contradict records, the task's released calls, and sets u.Lost. downstream is
+// true for the ids of the request and of the nodes that depend on it.
 func (u *Unreleased) narrowReasons(records []*rundir.Record, downstream map[string]bool) {
 	primed, failed := false, false
 	for _, r := range records {
@@ -128,13 +128,11 @@ func (u *Unreleased) narrowReasons(records []*rundir.Record, downstream map[stri
 	})
 }
 
-// dependents returns a node and all nodes that wait for it, directly or not.
+// dependents returns a map that is true for the ids of a node and of all nodes that wait for it, directly or not.
 func dependents(t *trace.Task, node int) map[string]bool {
 	names := map[string]bool{t.Nodes[node].ID: true}
 	for _, n := range t.Nodes[node+1:] {
-		names[n.ID] = slices.ContainsFunc(n.After, func(e trace.Edge) bool {
-			return names[t.Nodes[e.From].ID]
-		})
+		names[n.ID] = slices.ContainsFunc(n.After, func(e trace.Edge) bool { return names[t.Nodes[e.From].ID] })
 	}
 	return names
 }
@@ -142,9 +140,7 @@ func dependents(t *trace.Task, node int) map[string]bool {
 // findCall returns the task and the index of a call; the task is nil if there is no such call.
 func findCall(t trace.Trace, id string) (match *trace.Task, node int, err error) {
 	err = trace.Each(t, func(task *trace.Task) error {
-		node = slices.IndexFunc(task.Nodes, func(n trace.Node) bool {
-			return n.ID == id && n.Kind == trace.LLM
-		})
+		node = slices.IndexFunc(task.Nodes, func(n trace.Node) bool { return n.ID == id && n.Kind == trace.LLM })
 		if node < 0 {
 			return nil
 		}

@@ -8,15 +8,20 @@ import "math"
 type burstGuard struct {
 	prevArrivals  float64 // arrivals in the previous window
 	lastJumpWasUp bool
-	jumpsMs       [3]float64 // times of the latest jumps, oldest first, which alternate in direction; 0: none
-	recentPeak    float64    // the largest recent size, in instances, which fades while the traffic is bursty
+
+	// jumpsMs holds the times of the latest jumps, oldest first, or 0 where there is none yet. Consecutive jumps have
+	// opposite directions.
+	jumpsMs [3]float64
+
+	// recentPeak is the largest recent size, in instances. It decays while the traffic is bursty.
+	recentPeak float64
 }
 
 // peakDecayMs is the time constant with which recentPeak decays.
 const peakDecayMs = 1_800_000
 
-// updateFloor returns the size below which the pool should not shrink, given the size that it needs now and the size
-// that it has. The floor never makes a pool grow.
+// updateFloor records the window's arrivals, and returns the size below which the pool should not shrink, or 0 if the
+// traffic is not bursty. The floor is at most currentSize, so it never makes a pool grow.
 func (b *burstGuard) updateFloor(s *Snapshot, neededSize, currentSize int) int {
 	arrivals, prevArrivals := float64(s.Traffic.Offered), b.prevArrivals
 	doubledOrHalved := max(arrivals, prevArrivals) > 2*min(arrivals, prevArrivals)
@@ -35,9 +40,6 @@ func (b *burstGuard) updateFloor(s *Snapshot, neededSize, currentSize int) int {
 		return 0
 	}
 
-	b.recentPeak = max(
-		float64(b.recentPeak*max(0, 1-s.WindowMs/peakDecayMs)),
-		float64(neededSize),
-	)
+	b.recentPeak = max(float64(b.recentPeak*max(0, 1-s.WindowMs/peakDecayMs)), float64(neededSize))
 	return min(ceilInstances(b.recentPeak), currentSize)
 }

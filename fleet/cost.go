@@ -49,8 +49,8 @@ func (s Sizes) fillSizeStats(u *metrics.FleetUse, endMs float64) {
 	}
 }
 
-// Bill computes the cost of a fleet from its orders. It keeps the history of each pool's size, from time 0, and
-// integrates that over the run at the end.
+// Bill computes the cost of a fleet from its orders. It keeps the history of each pool's size from time 0, and
+// [Bill.Close] integrates the sizes over the run.
 type Bill struct {
 	pools []poolBill
 	total Sizes // all pools; Ready counts every billed instance
@@ -78,7 +78,7 @@ func NewBill(pools []PoolInfo) *Bill {
 // fault, so those GPUs are paid for until the run ends.
 func (b *Bill) Keep(pool int) { b.pools[pool].paysForLost = true }
 
-// FailedMs returns the time until endMs for which the lost instances of a pool are paid.
+// FailedMs returns the instance time, up to endMs, that a pool pays for instances lost to faults; see [Bill.Keep].
 func (b *Bill) FailedMs(pool int, endMs float64) float64 { return b.pools[pool].failedMs(endMs) }
 
 func (p *poolBill) failedMs(endMs float64) float64 {
@@ -104,7 +104,7 @@ func (b *Bill) Order(o *Order) {
 	}
 
 	// A pool without scaling goes on paying for an instance that a fault has removed, until a new one takes its place.
-	// Failed counts such instances, and cannot exceed what the pool lacks of its initial size.
+	// Failed counts such instances, but never raises the paid total above the pool's initial size.
 	missing := max(0, pool.Initial-next.Paid())
 	next.Failed = min(prev.Failed, missing)
 	byFault := o.Cause == string(Crash) || o.Cause == string(Hang)
@@ -162,16 +162,10 @@ func (p *poolBill) usage(busyMs, endMs float64) metrics.PoolUse {
 	p.sizes.fillSizeStats(&u.FleetUse, endMs)
 	u.Started, u.Stopped = p.numStarted, p.numStopped
 	u.GPUHours = p.gpuHours(p.sizes.InstanceMs(metrics.PoolSize.Paid, 0, endMs))
-	u.StartingGPUHours = p.gpuHours(p.sizes.InstanceMs(
-		func(s metrics.PoolSize) int { return s.Starting },
-		0,
-		endMs,
-	))
-	u.DrainingGPUHours = p.gpuHours(p.sizes.InstanceMs(
-		func(s metrics.PoolSize) int { return s.Draining },
-		0,
-		endMs,
-	))
+	u.StartingGPUHours = p.gpuHours(
+		p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Starting }, 0, endMs))
+	u.DrainingGPUHours = p.gpuHours(
+		p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Draining }, 0, endMs))
 	u.IdleGPUHours = max(0, u.GPUHours-u.StartingGPUHours-p.gpuHours(busyMs+p.failedMs(endMs)))
 	if p.USDPerGPUHour != nil {
 		u.USD = new(float64(u.GPUHours * *p.USDPerGPUHour))

@@ -23,7 +23,8 @@ type Gauge struct {
 
 	// shortfall is the fraction by which the estimate has proved too low, see [Gauge.calibrate].
 	shortfall float64
-	// periodStart holds the time and the pool's counts from when every ready instance began to have a queue.
+	// periodStart holds the time and the pool's counts at the start of the period in which calibrate looks for
+	// sustained overload.
 	periodStart struct {
 		atMs           float64
 		ready, waiting int
@@ -48,15 +49,13 @@ type requestMix struct {
 	decodePasses, contextSum            float64 // decode passes, and the sum of their contexts
 }
 
-// add takes in a request, and lets the earlier ones fade so that about sampleSize of them count.
+// add records a completed request, and decays the sums so that they cover about the last sampleSize requests.
 func (m *requestMix) add(c *Completion) {
 	input := float64(c.InputTokens)
 	uncached := float64(max(c.InputTokens-c.CachedTokens, 1))
 	passes := float64(c.DecodePasses)
 
-	fold := func(sum *float64, v float64) {
-		*sum = float64(*sum*(1-1.0/sampleSize)) + float64(v)
-	}
+	fold := func(sum *float64, v float64) { *sum = float64(*sum*(1-1.0/sampleSize)) + float64(v) }
 	fold(&m.requests, 1)
 	fold(&m.inputTokens, input)
 	fold(&m.inputSquares, float64(input*input))
@@ -66,8 +65,8 @@ func (m *requestMix) add(c *Completion) {
 	fold(&m.contextSum, float64(passes*(input+float64(float64(c.OutputTokens)/2))))
 }
 
-// Demand takes in the window that ends with s and returns the demand on p. slowdown is the mean factor
-// by which faults stretch the pool's passes.
+// Demand records the window that ends with s and returns the demand on p. slowdown is the mean factor by which faults
+// lengthen the pool's forward passes.
 func (g *Gauge) Demand(s *Snapshot, p *Pool, slowdown float64) float64 {
 	g.observe(s, p)
 	ready, load := float64(p.Count(Ready)), p.Load()
@@ -152,17 +151,20 @@ func (g *Gauge) arrivalDemand(p *Pool) float64 {
 	}
 
 	// The standard errors assume a Poisson count of equal pieces of work. With unequal prompts, work varies as if it
-	// came in fewer and larger pieces, called lumps. One lump is the work of 1 + CV² mean requests, where CV is the
-	// coefficient of variation of a request's work: that of the prompt length, times the prompts' share of the work.
+	// came in fewer and larger pieces, called lumps. One lump is the work of 1 + CV² mean requests. CV is the
+	// coefficient of variation of a request's work, which is the CV of the prompt length times the fraction of the work
+	// that is prefill.
 	requestsPerLump := 1.0
 	if m, promptFraction := &g.mix, total.tokens*tokenMs/workMs(total); m.inputTokens > 0 {
-		requestsPerLump += float64(promptFraction * promptFraction * (m.inputSquares*m.requests/(m.inputTokens*m.inputTokens) - 1))
+		requestsPerLump += float64(promptFraction * promptFraction *
+			(m.inputSquares*m.requests/(m.inputTokens*m.inputTokens) - 1))
 	}
 
-	// The shortest span is applied last, so the latest arrivals have the final say.
+	// The shortest span is applied last, so its bounds take precedence.
 	demand, lumpMs := workMs(total)/total.ms, requestsPerLump*workMs(total)/total.requests
 	for _, a := range slices.Backward(recent) {
-		n := workMs(a) / lumpMs // a Poisson count, whose square root has a standard error of ½, so ±1 is two errors
+		// n is a Poisson count. Its square root has a standard error of ½, so ±1 is two standard errors.
+		n := workMs(a) / lumpMs
 		low, high := max(math.Sqrt(n)-1, 0), math.Sqrt(n+1)+1
 		if a.ms > 0 {
 			demand = min(max(demand, low*low*lumpMs/a.ms), high*high*lumpMs/a.ms)
@@ -184,8 +186,12 @@ func (g *Gauge) predictUnitMs(p *Pool, input float64) (tokenMs, requestMs float6
 			profile.decodePass(int64(math.Round(batch)), int64(mix.contextSum/mix.decodePasses)),
 			profile.Ranks,
 		)
-		requestMs = mix.decodePasses / mix.requests * passMs / g.maxConcurrency(p) // all running requests share each pass
-		maxPrompts = min(maxPrompts, batch*mix.requests/mix.decodePasses)          // a new prompt needs the place of a request that ends
+
+		// All running requests share each pass.
+		requestMs = mix.decodePasses / mix.requests * passMs / g.maxConcurrency(p)
+
+		// A new prompt needs the batch slot of a request that ends.
+		maxPrompts = min(maxPrompts, batch*mix.requests/mix.decodePasses)
 	}
 	if p.Job == Decode {
 		return 0, requestMs
@@ -200,10 +206,7 @@ func (g *Gauge) predictUnitMs(p *Pool, input float64) (tokenMs, requestMs float6
 	// A full prefill batch has n chunks of this length.
 	chunk := min(max(int64(uncached*input), 1), profile.BatchTokens)
 	n := max(min(profile.BatchTokens/chunk, int64(maxPrompts)), 1)
-	passMs := profile.passMs(
-		profile.prefillPass(n, chunk, max(int64(depth)-chunk/2, 0)),
-		profile.Ranks,
-	)
+	passMs := profile.passMs(profile.prefillPass(n, chunk, max(int64(depth)-chunk/2, 0)), profile.Ranks)
 	return uncached * passMs / (float64(n*chunk) * lanes), requestMs
 }
 

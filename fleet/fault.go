@@ -68,7 +68,7 @@ func (f *Fault) Locate(pools []PoolInfo) (int, error) {
 	return FindPool(pools, f.Bucket, f.Pool)
 }
 
-// checkKeysOfKind requires the keys that the kind of fault needs, and rejects the numbers that it would ignore.
+// checkKeysOfKind requires the keys that the kind of fault needs, and rejects numeric keys that do not apply to it.
 func (f *Fault) checkKeysOfKind(p *setting.Problems) {
 	rejectIfSet := func(key string, v *float64, appliesTo string) {
 		if v != nil {

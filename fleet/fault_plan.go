@@ -39,9 +39,7 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 		}
 	}
 
-	slices.SortStableFunc(p.faults, func(a, b plannedFault) int {
-		return cmp.Compare(*a.AtMs, *b.AtMs)
-	})
+	slices.SortStableFunc(p.faults, func(a, b plannedFault) int { return cmp.Compare(*a.AtMs, *b.AtMs) })
 	if p.err() == nil {
 		p.checkInstances()
 	}
@@ -67,7 +65,7 @@ type plannedFault struct {
 	Fault
 	pool        int
 	source      string
-	reportError func(error) // files a problem under the fault's item or row; nil is no problem
+	reportError func(error) // records a problem under the fault's item or row; ignores nil
 }
 
 func (p *faultPlanner) err() error {
@@ -93,7 +91,6 @@ var faultColumns = []string{
 	"duration_ms", "factor", "on_crash", "detect_ms", "every_ms",
 }
 
-// readFile adds the faults of a CSV file.
 func (p *faultPlanner) readFile(path string) error {
 	const columns = "at_ms, kind and instance"
 	t, err := readTable(path, columns)
@@ -169,8 +166,7 @@ func (p *faultPlanner) checkInstances() {
 			fmt.Sprintf("an instance that exists at %s ms (0 to %d)", formatValue(*f.AtMs), numIDs-1))
 		if prev := lastFault[key]; prev != nil && *f.AtMs < *prev.AtMs+prev.LengthMs() {
 			overlap := usererr.New("%s is %s, but instance %d still has the %s fault of %s, %s",
-				usererr.This, formatValue(*f.AtMs), *f.Instance,
-				prev.Kind, prev.source, prev.formatSpan()).
+				usererr.This, formatValue(*f.AtMs), *f.Instance, prev.Kind, prev.source, prev.formatSpan()).
 				Remedy("Choose another time or instance, or end the earlier fault sooner with for_ms.")
 			problems.Add(invalid.Setting("at_ms", *f.AtMs, overlap))
 		}

@@ -19,22 +19,22 @@ func init() {
 	})
 }
 
-// hpaPolicy follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics, which is how
-// KEDA feeds it. KEDA itself scales between 0 and 1. The two take turns at intervals of their own: sync is a turn of
-// the controller, and poll one of KEDA (docs/design/scaling.md, section 5).
+// hpaPolicy follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics, which KEDA
+// supplies. KEDA itself scales to and from zero. The two run at separate intervals: sync is one iteration of the
+// controller, and poll is one iteration of KEDA (docs/design/scaling.md, section 5).
 type hpaPolicy struct {
 	HPA
 	minReplicas, maxReplicas int
 	up, down                 directionRules
 	fullQueue, fullKV        float64 // the waiting requests and the KV usage at which an instance is saturated
 
-	nextSyncMs, nextPollMs float64  // the next turns of the controller and of KEDA
+	nextSyncMs, nextPollMs float64  // when the controller and KEDA run next
 	lastActiveMs           float64  // when KEDA last saw a trigger active
 	recommendations        []sizeAt // what the triggers asked for, within the stabilization windows
 	changes                []sizeAt // by how much the controller resized the pool
 }
 
-// sizeAt is a number of instances, or a change of it, with its time.
+// sizeAt is a pool size, or a change in size, with its time.
 type sizeAt struct {
 	atMs float64
 	n    int
@@ -48,7 +48,7 @@ type directionRules struct {
 	selectPolicy        string
 }
 
-// newHPA builds the policy for one pool. KEDA polls only with min 0, since it then has an empty pool to wake.
+// newHPA builds the policy for one pool. KEDA's polling is simulated only with min 0, where the pool can be empty.
 func newHPA(s Setup) (Policy, error) {
 	if s.Min == 0 && !slices.ContainsFunc(s.HPA.triggers(), func(t Trigger) bool { return t.Metric == "waiting" }) {
 		neverWakes := usererr.New("%s is 0, but only a trigger on waiting requests can wake a pool without instances",
@@ -121,7 +121,8 @@ func (h *hpaPolicy) poll(nowMs float64, p *Pool, size int) int {
 // sync follows the controller's reconcileAutoscaler, and returns the new size. The trigger that asks for the most
 // instances wins.
 func (h *hpaPolicy) sync(nowMs float64, p *Pool, size int) int {
-	if size == 0 && !math.IsInf(h.nextPollMs, 1) { // with min 0 KEDA polls, and the controller leaves an empty pool to it
+	// With min 0, KEDA polls, and the controller leaves it to KEDA to wake an empty pool.
+	if size == 0 && !math.IsInf(h.nextPollMs, 1) {
 		return 0
 	}
 
@@ -142,8 +143,8 @@ func (h *hpaPolicy) sync(nowMs float64, p *Pool, size int) int {
 	return next
 }
 
-// metricValue is the result of the trigger's query: the sum over the ready instances, or for the type Value
-// their mean. Saturation is one series for the whole pool, under both types.
+// metricValue returns the result of the trigger's query: the sum over the ready instances, or their mean if metric_type
+// is Value. Saturation is a single value for the whole pool, whatever the metric_type.
 func (h *hpaPolicy) metricValue(t *Trigger, p *Pool) float64 {
 	l, ready := p.Load(), float64(max(p.Count(Ready), 1))
 	sum := float64(l.KVUsage * ready)
@@ -184,8 +185,8 @@ func (h *hpaPolicy) saturation(p *Pool) float64 {
 func (t *Trigger) usesReadyMean() bool { return optional.Or(t.MetricType, "") == "Value" }
 
 // desiredReplicas returns the size that a trigger asks for. It follows Kubernetes' GetExternalPerPodMetricReplicas, or
-// for the type Value GetExternalMetricReplicas. Both count in whole thousandths, and keep the size while the ratio of
-// the metric to its threshold is within the tolerance of 1.
+// GetExternalMetricReplicas if metric_type is Value. Both count in whole thousandths, and keep the size while the ratio
+// of the metric to its threshold differs from 1 by no more than the tolerance.
 func (h *hpaPolicy) desiredReplicas(t *Trigger, p *Pool, size int) int {
 	value, threshold := math.Floor(1000*h.metricValue(t, p)), math.Floor(1000*t.Threshold)
 	ratio, need := value/(threshold*float64(size)), value/threshold
@@ -199,8 +200,9 @@ func (h *hpaPolicy) desiredReplicas(t *Trigger, p *Pool, size int) int {
 	return int(math.Ceil(min(need, MaxTarget)))
 }
 
-// normalize applies the stabilization windows and the rate limits to a recommendation. With a behavior, the pool grows
-// only to the lowest recommendation of the scale-up window, and shrinks only to the highest of the scale-down window.
+// normalize records a recommendation, and returns the size that the stabilization windows and the rate limits allow. If
+// hpa.behavior is set, the pool grows only to the lowest recommendation of the scale-up window, and shrinks only to the
+// highest of the scale-down window.
 func (h *hpaPolicy) normalize(nowMs float64, desired, size int) int {
 	lowest, highest := desired, desired
 	for _, r := range entriesAfter(h.recommendations, nowMs-h.up.windowMs) {
@@ -252,7 +254,7 @@ func (h *hpaPolicy) maxStep(d *directionRules, nowMs float64, size int) int {
 	return slices.Max(steps)
 }
 
-// entriesAfter returns the entries after a time.
+// entriesAfter returns the tail of list that is later than ms. The list must be sorted by time.
 func entriesAfter(list []sizeAt, ms float64) []sizeAt {
 	for len(list) > 0 && list[0].atMs <= ms {
 		list = list[1:]

@@ -112,12 +112,8 @@ func (t *Trigger) validate() error {
 
 	metricType := optional.Or(t.MetricType, "AverageValue")
 	p.Check(metricType == "AverageValue" || metricType == "Value", "metric_type", metricType, "AverageValue or Value")
-	p.Check(
-		t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12,
-		"activation_threshold",
-		t.ActivationThreshold,
-		"from 0 to 1e12",
-	)
+	p.Check(t.ActivationThreshold >= 0 && t.ActivationThreshold <= 1e12,
+		"activation_threshold", t.ActivationThreshold, "from 0 to 1e12")
 	return p.Err()
 }
 
@@ -126,12 +122,8 @@ func (r *ScalingRules) validate() error {
 	checkSeconds(&p, "stabilization_window_seconds", optional.Or(r.StabilizationWindowSeconds, 0), 0, maxWindowSeconds)
 	checkTolerance(&p, optional.Or(r.Tolerance, 0))
 	selectPolicy := optional.Or(r.SelectPolicy, "Max")
-	p.Check(
-		selectPolicy == "Max" || selectPolicy == "Min" || selectPolicy == "Disabled",
-		"select_policy",
-		selectPolicy,
-		"Max, Min or Disabled",
-	)
+	p.Check(selectPolicy == "Max" || selectPolicy == "Min" || selectPolicy == "Disabled",
+		"select_policy", selectPolicy, "Max, Min or Disabled")
 
 	p.Check(r.Policies == nil || len(*r.Policies) > 0, "policies", "[]", "a list of at least one rate limit")
 	for i, l := range optional.Or(r.Policies, nil) {
@@ -144,12 +136,8 @@ func (r *ScalingRules) validate() error {
 }
 
 func checkSeconds(p *setting.Problems, field string, seconds, minSeconds, maxSeconds float64) {
-	p.Check(
-		seconds >= minSeconds && seconds <= maxSeconds,
-		field,
-		seconds,
-		fmt.Sprintf("from %v to %s seconds", minSeconds, human.Count(maxSeconds)),
-	)
+	p.Check(seconds >= minSeconds && seconds <= maxSeconds, field, seconds,
+		fmt.Sprintf("from %v to %s seconds", minSeconds, human.Count(maxSeconds)))
 }
 
 func checkTolerance(p *setting.Problems, tolerance float64) {

@@ -27,7 +27,7 @@ type Attainment struct {
 	queues   metrics.Queues // the waits of each window, which show an overload
 }
 
-// sloCounts counts requests, and those of them that met the SLA.
+// sloCounts counts all requests and the good ones, which met the SLA.
 type sloCounts struct{ requests, good int64 }
 
 // attainment returns good ÷ requests, or nil without requests.
@@ -38,7 +38,7 @@ func (c sloCounts) attainment() *float64 {
 	return new(float64(c.good) / float64(c.requests))
 }
 
-// countsByClass holds the counts of each class of requests. The key "" stands for the requests without a class.
+// countsByClass is keyed by class name. Requests without a class are counted under "".
 type countsByClass map[string]sloCounts
 
 // tasksKey is the key under which whole tasks are counted, if the SLA has targets for them. No class has this name.
@@ -62,8 +62,8 @@ func (c countsByClass) worstAttainment() (requests int64, attainment *float64) {
 	return requests, attainment
 }
 
-// Row counts an ended request. An incomplete or clipped request misses the SLA, but a request cut short by the
-// run's time limit is ignored.
+// Row counts an ended request. An incomplete or clipped request misses the SLA, but a request cut short by the run's
+// time limit is left out of the attainment.
 func (a *Attainment) Row(r *metrics.Row) {
 	a.Overflow = a.Overflow || r.ArrivalMs/a.WindowMs >= MaxWindows
 	if r.Reason != metrics.TimeCap {
@@ -75,8 +75,8 @@ func (a *Attainment) Row(r *metrics.Row) {
 	}
 }
 
-// Task counts a task in the window of its start. good says whether the task met the SLA's targets for tasks. The tasks
-// are judged like a class of their own, so good requests cannot make up for them.
+// Task counts a task in the window of its start. good says whether the task met the SLA's targets for tasks. Tasks are
+// counted like a separate class, so good requests cannot make up for tasks that miss.
 func (a *Attainment) Task(startMs float64, good bool) {
 	a.Overflow = a.Overflow || startMs/a.WindowMs >= MaxWindows
 	a.addOutcome(tasksKey, startMs, good)
@@ -119,14 +119,14 @@ func (s *Study) missesSLO(a *Attainment, window int) bool {
 type Trial struct {
 	Instances int
 	Attainment
-	EndMs float64 // when its last request ended; 0: as in the configured run
+	EndMs float64 // when its last request ended; if 0, Study.EndMs is used
 }
 
 // Study holds several runs of one workload: the one that the user configured, and trials with fixed numbers of
 // instances. There must be at least one trial, and all runs must have the same windows.
 type Study struct {
 	Pool   PoolInfo
-	Attain float64 // share of each window's requests that must meet the SLA
+	Attain float64 // fraction of each window's requests that must meet the SLA
 	Trials []Trial // by ascending size
 
 	Actual     Attainment // attainment of the run as configured
@@ -143,17 +143,21 @@ type Ideal struct {
 	NotRead  []string         `json:"not_read,omitempty"` // the columns of a request log that were not read
 	WindowMs float64          `json:"window_ms"`
 	Attain   float64          `json:"attain"`
-	Largest  int              `json:"largest_size"`
-	Within   *float64         `json:"within_sla"`
-	// NeededGPUHours counts the largest size for the windows that no size met.
-	NeededGPUHours float64      `json:"needed_gpu_hours"`
-	HadGPUHours    float64      `json:"had_gpu_hours"`              // with starting and draining instances
-	USDPerGPUHour  *float64     `json:"usd_per_gpu_hour,omitempty"` // nil without a price
-	Below          int          `json:"windows_below"`              // windows in which the fleet was smaller than needed
-	Unmet          int          `json:"windows_unmet"`              // windows that no size met
-	Note           string       `json:"note"`
-	Windows        []Window     `json:"windows"`
-	Classes        []ClassShare `json:"per_class,omitempty"` // with these, each Within is that of the lowest class
+
+	// Largest is the size of the largest trial, and Within is the configured run's SLO attainment over all windows.
+	Largest int      `json:"largest_size"`
+	Within  *float64 `json:"within_sla"`
+	// NeededGPUHours assumes the largest size in windows where no size met the SLO.
+	NeededGPUHours float64  `json:"needed_gpu_hours"`
+	HadGPUHours    float64  `json:"had_gpu_hours"`              // with starting and draining instances
+	USDPerGPUHour  *float64 `json:"usd_per_gpu_hour,omitempty"` // nil without a price
+	Below          int      `json:"windows_below"`              // windows in which the fleet was smaller than needed
+	Unmet          int      `json:"windows_unmet"`              // windows in which no size met the SLO
+	Note           string   `json:"note"`
+	Windows        []Window `json:"windows"`
+
+	// Classes is set if requests have classes. Each Within is then the attainment of the worst class.
+	Classes []ClassShare `json:"per_class,omitempty"`
 	// Configured is the summary of the run as configured, with the findings above; it may be nil.
 	Configured *metrics.Summary `json:"-"`
 }
@@ -165,7 +169,7 @@ type ClassShare struct {
 	Within   *float64 `json:"within_sla"`
 }
 
-// classShares lists the classes, or returns nil if no request has one.
+// classShares returns the attainment of each class, sorted by name, or nil if no request has a class.
 func (c countsByClass) classShares() (list []ClassShare) {
 	if _, unnamed := c[""]; unnamed && len(c) == 1 {
 		return nil
@@ -182,7 +186,7 @@ type Window struct {
 	Requests int64    `json:"requests"`
 	Needed   *int     `json:"needed"`     // nil: no size met the SLA
 	Had      float64  `json:"had"`        // mean number of ready instances
-	Within   *float64 `json:"within_sla"` // share of the requests, in the run as configured
+	Within   *float64 `json:"within_sla"` // SLO attainment of the run as configured
 	TooFew   bool     `json:"too_few"`
 	Missed   bool     `json:"missed"` // the run as configured missed the SLO here
 }

@@ -25,11 +25,7 @@ func (ideal *Ideal) CSV() []byte {
 		}
 		within := optional.Or(w.Within, math.NaN())
 		b = strconv.AppendFloat(b, w.StartMs, 'f', -1, 64)
-		b = fmt.Appendf(
-			appendCells(b, float64(w.Requests), needed, w.Had, within),
-			",%t\n",
-			w.TooFew,
-		)
+		b = fmt.Appendf(appendCells(b, float64(w.Requests), needed, w.Had, within), ",%t\n", w.TooFew)
 	}
 	return b
 }
@@ -87,7 +83,8 @@ func (ideal *Ideal) classLines(width int) []string {
 	return lines
 }
 
-// windowLines has a row for each series of equal windows, with the attainment of its worst one.
+// windowLines formats the table of windows and the overall attainment. Consecutive windows with equal cells share a
+// row, which shows their lowest attainment.
 func (ideal *Ideal) windowLines(width int) []string {
 	t := screen.NewTable("from", "to", "needed", "had", "SLO attainment", "<")
 	for rest := ideal.Windows; len(rest) > 0; {
@@ -109,7 +106,7 @@ func (ideal *Ideal) windowLines(width int) []string {
 	return append(t.Lines(width), human.Wrap(overall, width)...)
 }
 
-// windowCells are the cells in which the windows of one row agree.
+// windowCells holds the table cells that must be equal for windows to share a row.
 type windowCells struct{ needed, had, remark string }
 
 func (ideal *Ideal) cells(w *Window) windowCells {
@@ -132,7 +129,7 @@ func (ideal *Ideal) cells(w *Window) windowCells {
 	return c
 }
 
-// headline returns the opening sentences: whether the run met the SLO, and its GPU time against the needed one.
+// headline returns the opening sentences: whether the run met the SLO, and the GPU time that it used and needed.
 func (ideal *Ideal) headline() string {
 	if ideal.NeededGPUHours == 0 {
 		return ""

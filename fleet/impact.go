@@ -52,9 +52,9 @@ func (im *Impact) Row(r *metrics.Row) {
 		im.faults.Failed++
 	}
 
-	// Find the first fault that is at most impactWindowMs before the request's arrival, or later. The request counts as
-	// after the fault if the fault came before its first token. Otherwise it counts as before the fault, if the fault
-	// came within impactWindowMs of its arrival.
+	// Find the first fault that is no earlier than impactWindowMs before the request's arrival. If that fault came
+	// before the first token, the TTFT goes into ttftsAfter. Otherwise it goes into ttftsBefore, provided that the
+	// fault came within impactWindowMs of the arrival.
 	next, _ := slices.BinarySearch(im.faultTimesMs, r.ArrivalMs-impactWindowMs)
 	switch {
 	case next == len(im.faultTimesMs) || math.IsNaN(r.FirstMs):

@@ -11,8 +11,8 @@ import "slices"
 type loadMargin struct {
 	// limit is the load that the pool is sized for. It falls at once after a missed target, and rises slowly.
 	limit float64
-	// safeLoad is the latest estimate of the load at which the target would just be met. The limit moves towards it,
-	// and the pool never shrinks so far that its load would exceed it.
+	// safeLoad is the latest estimate of the load at which the target would just be met. The limit moves towards
+	// safeLoad, and the pool never shrinks so far that its load would exceed safeLoad.
 	safeLoad float64
 	// ceiling is an upper bound on the limit that remembers missed targets. Without it, the limit would rise again and
 	// again to a load that has already failed.
@@ -41,13 +41,13 @@ func newLoadMargin() loadMargin {
 	return loadMargin{limit: maxSafeLoad, safeLoad: maxSafeLoad, ceiling: maxSafeLoad}
 }
 
-// demandPerReady returns demand ÷ ready instances.
+// demandPerReady returns the pool's load. A pool without a ready instance counts as having one.
 func (p *Pool) demandPerReady() float64 {
 	return p.Demand / float64(max(p.Count(Ready), 1))
 }
 
-// loadForWaitFactor returns the load at which waits are factor times those at the given load. As in a queue with
-// one server, waits are taken to grow with load ÷ (1 − load).
+// loadForWaitFactor returns the load at which waits would be factor × the waits at the given load. It assumes that
+// waits are proportional to load ÷ (1 − load), as in a queue with one server.
 func loadForWaitFactor(load, factor float64) float64 {
 	load = min(load, 0.95) // the formula has a pole at load 1
 	if !(factor < 1e9) {   // there were no waits to speak of, so any load will do
@@ -57,8 +57,8 @@ func loadForWaitFactor(load, factor float64) float64 {
 	return odds / (1 + odds)
 }
 
-// trackBacklog follows the pool's backlog, and reports whether the window counts as evidence: whether its queues and
-// latencies tell of the present load, and not of an earlier overload.
+// trackBacklog updates the list of backlogged instances, and caps the limit at catchUpLoad while there are any. It
+// returns true if the window's queues and latencies reflect the present load, and not an earlier overload.
 func (m *loadMargin) trackBacklog(s *Snapshot) bool {
 	p := &s.Pools[0]
 	wasBehind := len(m.backloggedIDs) > 0
@@ -96,8 +96,8 @@ func (m *loadMargin) markBacklogged(s *Snapshot) {
 	}
 }
 
-// hasLongQueue reports whether a ready instance has a long queue: over two requests, and over one second of its
-// arrivals.
+// hasLongQueue reports whether an instance is ready and its queue exceeds both two requests and one second's worth of
+// its arrivals.
 func hasLongQueue(s *Snapshot, in *Instance) bool {
 	p := &s.Pools[0]
 	n := float64(len(p.Instances))
@@ -106,9 +106,9 @@ func hasLongQueue(s *Snapshot, in *Instance) bool {
 	return in.State == Ready && waiting > max(2, arrivalsPerS)
 }
 
-// learnLimit updates the three loads from one observation: the pool ran at the given load and met or missed its target,
-// and the caller estimates that the target would just be met at safeLoad. A miss lowers the limit at once. Otherwise
-// the limit rises slowly towards the safe load, but not above the ceiling.
+// learnLimit updates the limit, the safe load and the ceiling from one observation: the pool ran at the given load and
+// met or missed its target, and the caller estimates that the target would just be met at safeLoad. A miss lowers the
+// limit at once. Otherwise the limit rises slowly towards the safe load, but not above the ceiling.
 func (m *loadMargin) learnLimit(s *Snapshot, load, safeLoad float64, missed bool) {
 	m.safeLoad = min(max(safeLoad, float64(catchUpLoad*min(load, 1)), minSafeLoad), maxSafeLoad)
 	m.ceiling = min(m.ceiling*(1+(s.AtMs-m.lastLearnMs)/forgetMs), maxSafeLoad) // old misses are slowly forgotten
@@ -122,8 +122,9 @@ func (m *loadMargin) learnLimit(s *Snapshot, load, safeLoad float64, missed bool
 	m.lastLearnMs = s.AtMs
 }
 
-// sizeForDemand returns the instances that the demand needs at the limit. The latest safe load may be below the limit,
-// and then the pool keeps as many of its present instances as that lower load needs, but does not grow for it.
+// sizeForDemand returns the number of instances that serve the demand at the load limit. If the latest safe load is
+// below the limit, the pool keeps as many of its present instances as the safe load requires, but adds none on that
+// account.
 func (m *loadMargin) sizeForDemand(s *Setup, p *Pool, currentSize int) int {
 	return max(
 		s.sizeWithHysteresis(p.Demand/m.limit, currentSize),

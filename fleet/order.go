@@ -35,7 +35,8 @@ type Order struct {
 	Cause string
 	Sizes [Gone]int // instances of the pool after the order, by state
 
-	// The input and the target of the policy that gave the order. Do not retain the pointers.
+	// If a policy gave the order, Snapshot is the policy's input, Seen is the pool as the policy saw it, and Target is
+	// the size that the policy set. Do not retain the pointers.
 	Snapshot *Snapshot
 	Seen     *Pool
 	Target   int
@@ -57,8 +58,7 @@ func (o *Order) AppendCSV(b []byte, pools []PoolInfo) []byte {
 	if o.Kind == Slow {
 		factor = o.Factor
 	}
-	b = appendCells(b, float64(o.Sizes[Ready]), float64(o.Sizes[Starting]),
-		float64(o.Sizes[Draining]), factor)
+	b = appendCells(b, float64(o.Sizes[Ready]), float64(o.Sizes[Starting]), float64(o.Sizes[Draining]), factor)
 
 	// The remaining columns hold a policy's input and target, and stay empty for an order without them.
 	if o.Snapshot == nil {

@@ -25,14 +25,14 @@ type dynamoPlanner struct {
 	traffic        trafficMeans
 	numTicks       int
 	forecastFloor  poolCounts        // under load scaling: the sizes for the last forecast
-	proposedCancel startCancellation // by the last decision
+	proposedCancel startCancellation // what the previous decision proposed; see cancelStarts
 }
 
-// poolCounts has a number for the only pool, or for the prefill and the decode pool. A proposed size of 0 means that
-// there is no proposal.
+// poolCounts holds one number per pool: index 0 is the aggregated or prefill pool, and index 1 the decode pool, if any.
+// A proposed size of 0 means that there is no proposal.
 type poolCounts [2]int
 
-// startCancellation is a decision to cancel the starts of some pools, with the fleet for which it was made.
+// startCancellation is a proposal to cancel instances that are still starting, with the fleet for which it was made.
 type startCancellation struct{ targets, ready, starting poolCounts }
 
 func newPlanner(s Setup) (Policy, error) {
@@ -102,7 +102,8 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 		}
 	}
 
-	// While an instance drains, Dynamo's Kubernetes connector reports no starts, and only a forecast can act.
+	// While an instance drains, Dynamo's Kubernetes connector reports no starting instances, and only a forecast
+	// without load scaling can change a size.
 	drains, forecastDecides := draining != poolCounts{}, forecastIsDue && !p.scalesByLoad()
 	switch {
 	case drains && !forecastDecides:
@@ -118,7 +119,7 @@ func (p *dynamoPlanner) Tick(s *Snapshot, targets []int) float64 {
 	return s.AtMs + p.FirstMs()
 }
 
-// resize returns the sizes that the proposals and the budget give a fleet without starts.
+// resize raises the desired sizes to the forecast's floor and applies the GPU budget. It ignores starting instances.
 func (p *dynamoPlanner) resize(ready, desired poolCounts) poolCounts {
 	if lifted := desired.atLeast(p.forecastFloor); lifted != desired || !p.scalesByLoad() {
 		desired = p.fitToBudget(ready, lifted)
@@ -126,8 +127,8 @@ func (p *dynamoPlanner) resize(ready, desired poolCounts) poolCounts {
 	return p.enforceBudget(ready, desired)
 }
 
-// cancelStarts cancels starts once two decisions in a row have asked for it (_project_startup_scale_down). No pool
-// grows while an instance starts.
+// cancelStarts cancels starting instances once two decisions in a row have proposed the same cancellation (Dynamo's
+// _project_startup_scale_down). No pool grows while an instance starts.
 func (p *dynamoPlanner) cancelStarts(ready, starting, proposals poolCounts, targets []int) {
 	c := startCancellation{ready: ready, starting: starting}
 	for i, size := range proposals.atLeast(p.forecastFloor) {
@@ -143,9 +144,11 @@ func (p *dynamoPlanner) cancelStarts(ready, starting, proposals poolCounts, targ
 	p.proposedCancel = c
 }
 
+// or replaces each zero in c with the corresponding number of b.
 func (c poolCounts) or(b poolCounts) poolCounts {
 	return poolCounts{cmp.Or(c[0], b[0]), cmp.Or(c[1], b[1])}
 }
+
 func (c poolCounts) atLeast(b poolCounts) poolCounts {
 	return poolCounts{max(c[0], b[0]), max(c[1], b[1])}
 }

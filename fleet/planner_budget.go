@@ -9,21 +9,25 @@ import (
 
 // gpuBudget keeps the Planner's pools within its GPUs (dynamo/planner/core/budget.py).
 type gpuBudget struct {
-	maxGPUs                   int // negative: none
+	maxGPUs                   int // negative means unlimited
 	gpusPerInstance, minSizes poolCounts
 
-	maxDeniedGPUs, oversizedFleetGPUs int // the GPUs of the largest proposal and of a ready fleet beyond the limit, or 0
+	// maxDeniedGPUs is the size of the largest proposal that exceeded the budget. oversizedFleetGPUs is the size of a
+	// ready fleet that exceeded the budget. Both are for the findings, and stay 0 if the case never occurs.
+	maxDeniedGPUs, oversizedFleetGPUs int
 }
 
 func (b *gpuBudget) totalGPUs(n poolCounts) int {
 	return n[0]*b.gpusPerInstance[0] + n[1]*b.gpusPerInstance[1]
 }
+
 func (b *gpuBudget) canAfford(n poolCounts) bool {
 	return b.maxGPUs < 0 || b.totalGPUs(n) <= b.maxGPUs
 }
+
 func (b *gpuBudget) isPair() bool { return b.gpusPerInstance[1] > 0 }
 
-// checkProposal reports whether a proposal is within the limit, and notes it otherwise.
+// checkProposal returns true if a proposal is within the budget. Otherwise it updates maxDeniedGPUs.
 func (b *gpuBudget) checkProposal(desired poolCounts) bool {
 	if !b.canAfford(desired) {
 		b.maxDeniedGPUs = max(b.maxDeniedGPUs, b.totalGPUs(desired))
@@ -31,7 +35,8 @@ func (b *gpuBudget) checkProposal(desired poolCounts) bool {
 	return b.canAfford(desired)
 }
 
-// clamp scales sizes beyond the limit down to it. The decode pool gets all that the prefill pool leaves.
+// clamp scales sizes that exceed the budget down until they fit. The decode pool gets the GPUs that the prefill pool
+// leaves.
 func (b *gpuBudget) clamp(n poolCounts) poolCounts {
 	first := (b.maxGPUs - b.minSizes[1]*b.gpusPerInstance[1]) / b.gpusPerInstance[0]
 	if !b.isPair() {
@@ -43,8 +48,8 @@ func (b *gpuBudget) clamp(n poolCounts) poolCounts {
 	return poolCounts{first, (b.maxGPUs - first*b.gpusPerInstance[0]) / b.gpusPerInstance[1]}
 }
 
-// fitToBudget returns the sizes within the limit that go furthest from the ready to the desired ones, and most evenly.
-// If the pools move in opposite directions, both move or neither does (fit_directional_budget_pair).
+// fitToBudget moves the sizes from ready towards desired, as far and as evenly as the budget allows. If the pools move
+// in opposite directions, both move or neither does (Dynamo's fit_directional_budget_pair).
 func (b *gpuBudget) fitToBudget(ready, desired poolCounts) poolCounts {
 	if b.checkProposal(desired) {
 		return desired
@@ -53,15 +58,12 @@ func (b *gpuBudget) fitToBudget(ready, desired poolCounts) poolCounts {
 	opposed := (desired[0]-ready[0])*(desired[1]-ready[1]) < 0
 	fullMove := distance(ready, desired)
 
-	// Try all sizes on the way. The lowest score wins: first the most instances moved, then the move whose proportions
-	// are closest to those of the full move.
+	// Try all affordable sizes between ready and desired. The score prefers the largest total change, and then the
+	// change whose proportions are closest to fullMove.
 	best := ready
 	var bestScore []int
 	for first := min(ready[0], desired[0]); first <= max(ready[0], desired[0]); first++ {
-		for n := (poolCounts{
-			first,
-			min(ready[1], desired[1]),
-		}); n[1] <= max(ready[1], desired[1]) && b.canAfford(n); n[1]++ {
+		for n := (poolCounts{first, min(ready[1], desired[1])}); n[1] <= max(ready[1], desired[1]) && b.canAfford(n); n[1]++ {
 			moved := distance(ready, n)
 			skew := moved[0]*fullMove[1] - moved[1]*fullMove[0]
 			score := []int{-moved[0] - moved[1], max(skew, -skew)}
@@ -75,10 +77,7 @@ func (b *gpuBudget) fitToBudget(ready, desired poolCounts) poolCounts {
 }
 
 func distance(a, b poolCounts) poolCounts {
-	return poolCounts{
-		max(a[0]-b[0], b[0]-a[0]),
-		max(a[1]-b[1], b[1]-a[1]),
-	}
+	return poolCounts{max(a[0]-b[0], b[0]-a[0]), max(a[1]-b[1], b[1]-a[1])}
 }
 
 // enforceBudget makes the final decision on a proposal (guard_disagg_scaling_budget). Only a fault takes a pool below
@@ -95,8 +94,7 @@ func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 
 	clamped := b.clamp(desired)
 	isOnTheWay := func(i int) bool {
-		return min(ready[i], desired[i]) <= clamped[i] &&
-			clamped[i] <= max(ready[i], desired[i])
+		return min(ready[i], desired[i]) <= clamped[i] && clamped[i] <= max(ready[i], desired[i])
 	}
 	isBelowMin := ready.atLeast(b.minSizes) != ready
 	if isBelowMin || (b.totalGPUs(ready) < b.maxGPUs && isOnTheWay(0) && isOnTheWay(1)) {
@@ -105,7 +103,7 @@ func (b *gpuBudget) enforceBudget(ready, desired poolCounts) poolCounts {
 	return ready
 }
 
-// Findings says where the limit decided.
+// Findings warns if the budget cut the initial fleet or denied a proposal.
 func (b *gpuBudget) Findings() (findings metrics.Findings) {
 	raise := advice.On("cluster.scaling.planner.max_gpu_budget", "raise cluster.scaling.planner.max_gpu_budget")
 	if b.oversizedFleetGPUs > 0 {

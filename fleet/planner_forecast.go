@@ -21,7 +21,7 @@ func (t *trafficMeans) add(more *Traffic) {
 	t.interval.Completed = append(t.interval.Completed, more.Completed...)
 }
 
-// endInterval takes the means of the interval, and returns its requests.
+// endInterval updates the means, starts a new interval, and returns the number of requests offered in the old one.
 func (t *trafficMeans) endInterval() (requests float64) {
 	const maxHitRate = 0.95 // MAX_KV_HIT_RATE_DISCOUNT
 	interval := t.interval
@@ -39,13 +39,14 @@ func (t *trafficMeans) endInterval() (requests float64) {
 	return float64(interval.Offered)
 }
 
-// uncachedTokens returns how many of some prompt tokens are computed.
+// uncachedTokens returns how many of the given prompt tokens must be computed at the mean cache hit rate.
 func (t *trafficMeans) uncachedTokens(tokens float64) int64 {
 	return int64(math.Ceil(tokens * (1 - t.hitRate)))
 }
 
-// sizesForForecast ends an interval, and returns the proposals for the next
-// (dynamo/planner/core/throughput_scaling.py). If one pool has no capacity, none has a proposal.
+// sizesForForecast ends an interval, and returns the proposed sizes for the next
+// (dynamo/planner/core/throughput_scaling.py). No pool gets a proposal if a forecast length or any pool's capacity is
+// 0.
 func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 	t, predictorName := &p.traffic, *p.LoadPredictor
 	rate := t.requestPredictor.updateForecast(predictorName, t.endInterval()) /
@@ -90,15 +91,16 @@ func (p *dynamoPlanner) Findings() metrics.Findings {
 	return findings
 }
 
-// predictor forecasts a series from its first value above 0 on. It is a Kalman filter of a level and a trend, with
-// the constants of dynamo/planner/config/defaults.py.
+// predictor forecasts a series, ignoring its leading zeros. It is a Kalman filter of a level and a trend, with the
+// constants of dynamo/planner/config/defaults.py.
 type predictor struct {
 	numSamples                     int
 	level, trend                   float64
 	levelVar, trendVar, covariance float64
 }
 
-// updateForecast takes in a value, and returns the forecast of the predictor of that name.
+// updateForecast adds an observed value and returns the forecast for the next interval. name is the setting
+// load_predictor. With "constant", or with too few samples, the forecast is the value itself.
 func (p *predictor) updateForecast(name string, value float64) float64 {
 	const initialVar, levelNoise, trendNoise, measurementNoise, minSamples = 1000, 1, 0.1, 10, 5
 	if p.numSamples > 0 {

@@ -12,19 +12,20 @@ import (
 
 // plannedPool proposes the size of one of the Planner's pools.
 type plannedPool struct {
-	*Pool      // of the present tick
+	*Pool      // its state at the current tick
 	ready      []Instance
 	settings   *Planner
 	traffic    *trafficMeans
 	minSize    int
 	thresholds scalingThresholds
-	// Of the recent passes: the new tokens of a prompt, the context of a decode, and all new prompt tokens.
+	// These are means over recent passes. promptTokens is the new tokens per prefilling request, decodeContext the
+	// context length per decoding request, and passPrefillTokens the new prompt tokens per pass.
 	promptTokens, decodeContext, passPrefillTokens movingMean
 
-	numForecastsBeyondLimits int // for which no batch met the latency limits
+	numForecastsBeyondLimits int // forecasts for which no batch size met the latency limits
 }
 
-// movingMean is the mean of the last 64 values (max_num_fpm_samples), from the first positive one on.
+// movingMean is the mean of the last 64 values (Dynamo's max_num_fpm_samples). It ignores leading zeros.
 type movingMean struct {
 	values []float64
 	sum    float64
@@ -57,7 +58,8 @@ func (p *plannedPool) observe(pool *Pool) {
 	}
 }
 
-// proposeForLoad returns the size that suits the present load, or 0 (dynamo/planner/core/load_scaling.py).
+// proposeForLoad returns the size that suits the present load, or 0 for no proposal
+// (dynamo/planner/core/load_scaling.py).
 func (p *plannedPool) proposeForLoad() int {
 	switch {
 	case p.ready == nil:
@@ -68,7 +70,8 @@ func (p *plannedPool) proposeForLoad() int {
 	return p.proposeForThresholds()
 }
 
-// scalingThresholds bound the queued tokens of a prefill instance, in some unit, or the KV usage of any other.
+// scalingThresholds make a pool grow when its busiest instance is above up, and shrink when that instance is below
+// down. The compared value is queued tokens ÷ unit in a prefill pool, and KV usage in any other pool.
 type scalingThresholds struct {
 	up, down, unit                 float64
 	upIsInclusive, downIsInclusive bool
@@ -80,13 +83,8 @@ func (s *Planner) thresholds(pool *PoolInfo) (scalingThresholds, error) {
 	case target == "sla":
 		return scalingThresholds{}, nil
 	case target == "load" && pool.Job == Prefill:
-		return userThresholds(
-			"prefill_scale_up_queue_tokens",
-			"prefill_scale_down_queue_tokens",
-			s.PrefillScaleUpQueueTokens,
-			s.PrefillScaleDownQueueTokens,
-			1,
-		)
+		return userThresholds("prefill_scale_up_queue_tokens", "prefill_scale_down_queue_tokens",
+			s.PrefillScaleUpQueueTokens, s.PrefillScaleDownQueueTokens, 1)
 	case target == "load":
 		return userThresholds("decode_scale_up_kv_rate", "decode_scale_down_kv_rate",
 			s.DecodeScaleUpKVRate, s.DecodeScaleDownKVRate, 100)
@@ -155,8 +153,8 @@ func (p *plannedPool) proposeForThresholds() int {
 	return smallerSize
 }
 
-// proposeForLatency asks for more if every instance exceeds one limit, and for less if each could take its share
-// of another's load.
+// proposeForLatency proposes one more instance if all ready instances exceed the TTFT limit, or all exceed the ITL
+// limit. It proposes one fewer if each could absorb its part of a removed instance's load. Otherwise it returns 0.
 func (p *plannedPool) proposeForLatency() int {
 	numReady := len(p.ready)
 	// With one instance less, the load of each remaining instance would grow by this factor.

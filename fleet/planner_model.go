@@ -2,20 +2,22 @@ package fleet
 
 import "math"
 
-// This file is the Planner's performance model (dynamo/planner/core/perf_model). Dynamo learns the time of a pass
-// while it runs, and here it comes from the pool's [Profile].
+// This file is the Planner's performance model (dynamo/planner/core/perf_model). Dynamo learns the times of forward
+// passes online. The simulation takes them from the pool's [Profile].
 
-// decodeLoad counts some requests and their context tokens.
+// decodeLoad is a number of decoding requests and the sum of their context lengths.
 type decodeLoad struct{ requests, tokens float64 }
 
 func (l decodeLoad) plus(b decodeLoad) decodeLoad {
 	return decodeLoad{l.requests + b.requests, l.tokens + b.tokens}
 }
+
 func (l decodeLoad) times(k float64) decodeLoad {
 	return decodeLoad{float64(l.requests * k), float64(l.tokens * k)}
 }
 
-// decodeLoads returns the decodes of an instance's last pass, without and with the queued ones.
+// decodeLoads returns the decode load of an instance's last pass. withQueued adds the waiting requests that already
+// hold KV blocks.
 func (p *plannedPool) decodeLoads(in *Instance) (running, withQueued decodeLoad) {
 	if p.Job != Prefill {
 		running = decodeLoad{float64(in.Pass.DecodeSeqs), float64(in.Pass.DecodeContext)}
@@ -23,7 +25,7 @@ func (p *plannedPool) decodeLoads(in *Instance) (running, withQueued decodeLoad)
 	return running, running.plus(decodeLoad{float64(in.Reserved), float64(in.ReservedTokens)})
 }
 
-// totalLoad adds the queued prompts of an aggregated instance to its decodes.
+// totalLoad returns an instance's running and queued decodes, plus its queued prompts if the pool is aggregated.
 func (p *plannedPool) totalLoad(in *Instance) decodeLoad {
 	_, decodes := p.decodeLoads(in)
 	if p.Job == Aggregated {
@@ -32,12 +34,12 @@ func (p *plannedPool) totalLoad(in *Instance) decodeLoad {
 	return decodes
 }
 
-// nextTTFTMs estimates the TTFT of a request that comes behind some queued tokens.
+// nextTTFTMs estimates the TTFT of one more request that has queuedTokens prompt tokens ahead of it.
 func (p *plannedPool) nextTTFTMs(queuedTokens float64, decodes decodeLoad) float64 {
 	return p.prefillMs(p.traffic.uncachedTokens(queuedTokens+p.promptTokens.value()), decodes)
 }
 
-// nextITLMs estimates the ITL once another request has joined some decodes.
+// nextITLMs estimates the ITL after one more request has joined the decode load d.
 func (p *plannedPool) nextITLMs(d decodeLoad) float64 {
 	if context := p.decodeContext.value(); context > 0 {
 		d = d.plus(decodeLoad{1, context})
@@ -49,7 +51,7 @@ func (p *plannedPool) nextITLMs(d decodeLoad) float64 {
 	return p.passMs(promptTokens, d) / p.traffic.acceptLength
 }
 
-// prefillMs times prompt tokens in chunks of the token budget.
+// prefillMs predicts the time to prefill tokens in chunks of the token budget. Each pass also runs decodes.
 func (p *plannedPool) prefillMs(tokens int64, decodes decodeLoad) (ms float64) {
 	chunk := p.Profile.BatchTokens
 	if tokens >= chunk {
@@ -61,7 +63,8 @@ func (p *plannedPool) prefillMs(tokens int64, decodes decodeLoad) (ms float64) {
 	return ms
 }
 
-// passMs times one pass. Its prompt tokens are equal chunks from the middle of prompts of the mean length.
+// passMs predicts the time of one pass. It models promptTokens as equal chunks from the middle of the uncached part of
+// prompts of the mean length.
 func (p *plannedPool) passMs(promptTokens int64, d decodeLoad) float64 {
 	pass := p.Profile.emptyPass()
 	if n, tokens := int64(math.Ceil(d.requests)), int64(math.Ceil(d.tokens)); n > 0 {
@@ -82,8 +85,9 @@ func (p *plannedPool) passMs(promptTokens int64, d decodeLoad) float64 {
 	return p.Profile.passMs(pass, 1)
 }
 
-// capacity returns the most requests of some lengths that an instance serves in a second within the limits, or
-// else without them. It is 0 if no batch fits (find_engine_capacity_rps).
+// capacity returns the most requests per second, of the given input and output lengths, that an instance can serve
+// within the latency limits. If no batch size meets the limits, it returns the best rate regardless, and false. The
+// rate is 0 if no batch fits (Dynamo's find_engine_capacity_rps).
 func (p *plannedPool) capacity(input, output int64) (rate float64, isWithinLimits bool) {
 	uncached, context := p.traffic.uncachedTokens(float64(input)), input+output/2
 	maxBatch := p.Profile.KVTokens / context
@@ -117,7 +121,8 @@ func (p *plannedPool) capacity(input, output int64) (rate float64, isWithinLimit
 	return bestRate, false
 }
 
-// batchMs returns how long an instance takes for a batch, or 0 if it exceeds the token budget.
+// batchMs returns how long an instance takes to serve a batch of requests, and whether it meets the latency limits. The
+// time is 0 if a pass of an aggregated instance would exceed the token budget.
 func (p *plannedPool) batchMs(batch, uncached, context int64, output float64) (ms float64, isWithinLimits bool) {
 	if p.Job == Prefill {
 		ms = p.prefillMs(batch*uncached, decodeLoad{})
@@ -125,7 +130,7 @@ func (p *plannedPool) batchMs(batch, uncached, context int64, output float64) (m
 	}
 
 	d := decodeLoad{float64(batch), float64(batch * context)}
-	var promptTokens int64 // of the requests that replace those that end in a pass
+	var promptTokens int64 // per pass, of the new requests that replace the finished ones
 	var ttftMs float64
 	if p.Job == Aggregated {
 		promptTokens = int64(math.Ceil(d.requests * p.traffic.acceptLength * float64(uncached) / output))

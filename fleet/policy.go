@@ -23,11 +23,10 @@ import (
 type Policy interface {
 	// FirstMs returns the time of the first tick, or [Never].
 	FirstMs() float64
-	// Tick sets targets[i] to the number of ready and starting instances that s.Pools[i]
-	// should have; on entry it is the present number. It returns the time of the next
-	// tick. A time not after s.AtMs, such as [Never], ends the ticks; a time that is not
-	// finite fails the run. s must not be kept. A run keeps each target between min and max,
-	// except those of the policy planner.
+	// Tick sets targets[i] to the number of ready and starting instances that s.Pools[i] should have. On entry, targets
+	// holds the present numbers. Tick returns the time of the next tick. A time not after s.AtMs, such as [Never], ends
+	// the ticks; a time that is not finite fails the run. s must not be retained. The run clamps each target to the
+	// settings min and max, unless the policy is "planner".
 	Tick(s *Snapshot, targets []int) (nextMs float64)
 }
 
@@ -55,11 +54,11 @@ const Program = "program"
 // Setup holds the inputs for building a policy.
 type Setup struct {
 	Settings
-	Pool PoolInfo     // the pool that it scales
+	Pool PoolInfo     // the pool to scale
 	All  []PoolInfo   // all pools of the service
 	SLA  *metrics.SLA // nil: none
 	// SaturatedQueue and SaturatedKVUsage are the waiting requests and the KV usage at which an instance's
-	// saturation is 1. Zero stands for llm-d's default.
+	// saturation is 1. Zero selects llm-d's default.
 	SaturatedQueue, SaturatedKVUsage float64
 }
 

@@ -7,15 +7,16 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// Profile predicts the time of hypothetical forward passes on an instance of a pool, from the latency model. It stands
-// for the benchmarks that an operator runs on an instance before deployment. The time is NaN if the latency model
-// cannot predict it.
+// Profile predicts the time of hypothetical forward passes on an instance of a pool, from the latency model. It
+// replaces the benchmarks that an operator would run on an instance before deployment. The time is NaN if the latency
+// model cannot predict it.
 type Profile struct {
 	Model  latency.Model
 	HostMs float64 // CPU time that is added to each pass
 	Ranks  int     // attention data-parallel ranks
 	Stages int     // pipeline stages; each works on its own batch
-	// Of one rank:
+
+	// The remaining fields apply to each rank.
 	BatchTokens int64 // most prompt tokens in a pass
 	KVTokens    int64
 	Drafts      int64 // draft tokens that a decode pass verifies for each request
@@ -25,8 +26,7 @@ func (p *Profile) emptyPass() latency.Pass {
 	return latency.Pass{Window: latency.Window(p.Model), PoolTokens: p.KVTokens}
 }
 
-// passMs returns the time of a step in which some data-parallel ranks each run the pass, while the others idle.
-// busyRanks is the number of ranks that run it.
+// passMs returns the time of a step in which busyRanks data-parallel ranks each run the pass, while the others idle.
 func (p *Profile) passMs(pass latency.Pass, busyRanks int) float64 {
 	var cost latency.Duration
 	var err error
@@ -45,13 +45,12 @@ func (p *Profile) passMs(pass latency.Pass, busyRanks int) float64 {
 	return cost.Ms() + p.HostMs
 }
 
-// prefillPass returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context
-// that precedes it.
+// prefillPass returns a pass that prefills n equal chunks, each of which follows priorTokens of context.
 func (p *Profile) prefillPass(n, chunkTokens, priorTokens int64) latency.Pass {
 	return withPrompts(p.emptyPass(), n, chunkTokens, priorTokens)
 }
 
-// withPrompts adds such chunks to a pass that has none.
+// withPrompts adds n chunks, as in [Profile.prefillPass], to a pass that has no prefill yet.
 func withPrompts(pass latency.Pass, n, chunkTokens, priorTokens int64) latency.Pass {
 	pass.AddPrefill(chunkTokens, priorTokens)
 	for _, sum := range []*int64{
@@ -83,11 +82,8 @@ func (p *Profile) PrefillMs(c *Completion) float64 {
 	tokens := int64(max(c.InputTokens-c.CachedTokens, 1))
 	fullChunks, restTokens := tokens/p.BatchTokens, tokens%p.BatchTokens
 	var chunkMs, restMs float64
-	if fullChunks > 0 { // the time is about linear in the position, so the middle chunk stands for all
-		chunkMs = p.passMs(
-			p.prefillPass(1, p.BatchTokens, int64(c.CachedTokens)+(fullChunks-1)*p.BatchTokens/2),
-			1,
-		)
+	if fullChunks > 0 { // the time is about linear in the position, so the middle chunk gives the mean
+		chunkMs = p.passMs(p.prefillPass(1, p.BatchTokens, int64(c.CachedTokens)+(fullChunks-1)*p.BatchTokens/2), 1)
 	}
 	if restTokens > 0 {
 		restMs = p.passMs(p.prefillPass(1, restTokens, int64(c.CachedTokens)+tokens-restTokens), 1)

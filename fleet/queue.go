@@ -12,11 +12,11 @@ func init() {
 	})
 }
 
-// queuePolicy grows a pool while its queue is above the target, and shrinks it while it is below.
+// queuePolicy sizes a pool to keep the waiting requests per instance below a target.
 type queuePolicy struct {
 	Setup
 	loadMargin
-	// These are sums over the ticks since the margin last learned, which it does from their means.
+	// These sums cover the ticks since the last dropEvidence. Their means are the input of learnLimit.
 	numTicks, pressureSum, loadSum float64
 }
 
@@ -39,7 +39,9 @@ func (q *queuePolicy) desiredSize(s *Snapshot, currentSize int) int {
 
 	if q.numTicks == queueSamples {
 		mean, load := q.pressureSum/q.numTicks, q.loadSum/q.numTicks
-		q.learnLimit(s, load, loadForWaitFactor(load, 1/mean), mean > 1+q.Hysteresis) // waits may grow by the factor 1 ÷ mean
+
+		// The target would just be met if the waits changed by the factor 1 ÷ mean.
+		q.learnLimit(s, load, loadForWaitFactor(load, 1/mean), mean > 1+q.Hysteresis)
 		q.dropEvidence()
 	}
 

@@ -86,12 +86,8 @@ func readSchedule(s Setup) (Policy, error) {
 		step := Step{r.Number(timeColumn), r.Int(targetColumn)}
 		var p setting.Problems
 		checkMs(&p, timeColumn, &step.AtMs, 0)
-		p.Check(
-			step.AtMs >= last.AtMs,
-			timeColumn,
-			step.AtMs,
-			fmt.Sprintf("at least %s, the time of line %d", formatValue(last.AtMs), lastLine),
-		)
+		p.Check(step.AtMs >= last.AtMs, timeColumn, step.AtMs,
+			fmt.Sprintf("at least %s, the time of line %d", formatValue(last.AtMs), lastLine))
 		p.Check(step.Target >= s.Min && step.Target <= maxSize, targetColumn, step.Target,
 			fmt.Sprintf("from %d to %d instances (the pool's min and max)", s.Min, maxSize))
 		failRow(r, p.Err())
@@ -105,7 +101,7 @@ func readSchedule(s Setup) (Policy, error) {
 	return &steps, t.Err()
 }
 
-// rowApplies reports whether a row matches the pool. A row that matches no pool is an error.
+// rowApplies returns true if a row matches s.Pool. It records an error on a row that matches no pool at all.
 func (s *Setup) rowApplies(r *table.Row) bool {
 	bucket, pool := r.Word("bucket"), r.Word("pool")
 	if s.Pool.matches(bucket, pool) {
@@ -118,7 +114,8 @@ func (s *Setup) rowApplies(r *table.Row) bool {
 	return false
 }
 
-// readTable reads a CSV file and blames the key path if it cannot be opened.
+// readTable reads a CSV file. A file that cannot be opened is reported as an error in the setting "path", with columns
+// in the advice.
 func readTable(path, columns string) (*table.Table, error) {
 	f, err := input.Open(path)
 	if err != nil {
@@ -142,7 +139,7 @@ func failRow(r *table.Row, err error) {
 	}
 }
 
-// formatValue formats a value; times up to maxMs have no exponent.
+// formatValue formats v for a message, so that times up to maxMs have no exponent.
 func formatValue(v any) string {
 	if f, ok := v.(float64); ok {
 		return fmt.Sprintf("%.15g", f)

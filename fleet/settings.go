@@ -33,7 +33,8 @@ type Settings struct {
 	HPA                HPA     `yaml:"hpa" json:"hpa" doc:"the settings of KEDA and Kubernetes, for the policy hpa"`
 	Planner            Planner `yaml:"planner" json:"planner" doc:"the settings of NVIDIA Dynamo's Planner, for the policy planner"`
 
-	// Parameters holds the section policy. The New of a [Builder] gets it in the type of its own Parameters.
+	// Parameters holds the configuration's section `policy:`. A [Builder]'s New gets it as a struct of the same type as
+	// that builder's Parameters.
 	Parameters any `yaml:"-" json:"-"`
 }
 
@@ -54,12 +55,13 @@ func Defaults() Settings {
 	}
 }
 
-// Most returns the size up to which a policy other than schedule and hpa may grow a pool of the initial size.
+// Most returns the maximum size of a pool with the given initial size. It does not apply to the policies schedule and
+// hpa.
 func (s Settings) Most(initial int) int {
 	return optional.Or(s.Max, max(64, s.Min, initial))
 }
 
-// MostUnder is [Settings.Most] for any policy other than schedule.
+// MostUnder is like [Settings.Most], but also knows the higher default of hpa. It does not apply to schedule.
 func (s Settings) MostUnder(policy string, initial int) int {
 	if policy == hpaName {
 		initial = max(initial, defaultMaxReplicas)
@@ -86,7 +88,7 @@ func (s Settings) Validate(policy string) error {
 		p.Add(invalid.Setting("policy", policy, usererr.Unknown(usererr.This, "scaling policy", policy, names)))
 	}
 
-	// Zero settings are valid for a pool without a policy. Only the common keys count for that.
+	// Zero settings are valid for a pool without a policy. Parameters is left out of that comparison.
 	s.Parameters = nil
 	if s == (Settings{}) && policy == None {
 		return nil
@@ -105,18 +107,10 @@ func (s Settings) Validate(policy string) error {
 	invalid.CheckFraction(&p, s.Hysteresis >= 0 && s.Hysteresis < 1, "hysteresis", s.Hysteresis, "from 0 to below 1")
 	invalid.CheckFraction(&p, s.TargetUtilization > 0 && s.TargetUtilization <= 1,
 		"target_utilization", s.TargetUtilization, "above 0 and at most 1")
-	p.Check(
-		s.Metric == "auto" || s.Metric == "occupancy" || s.Metric == "busy",
-		"metric",
-		s.Metric,
-		"auto, occupancy or busy",
-	)
-	p.Check(
-		s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12,
-		"waiting_per_instance",
-		s.WaitingPerInstance,
-		"above 0 and at most 1e12",
-	)
+	p.Check(s.Metric == "auto" || s.Metric == "occupancy" || s.Metric == "busy",
+		"metric", s.Metric, "auto, occupancy or busy")
+	p.Check(s.WaitingPerInstance > 0 && s.WaitingPerInstance <= 1e12,
+		"waiting_per_instance", s.WaitingPerInstance, "above 0 and at most 1e12")
 	p.Check(s.Percentile > 0 && s.Percentile <= 100, "percentile", s.Percentile, "above 0 and at most 100")
 	invalid.CheckFraction(&p, s.Headroom >= 0 && s.Headroom < 1, "headroom", s.Headroom, "from 0 to below 1")
 
@@ -136,7 +130,7 @@ func checkMs(p *setting.Problems, field string, ms *float64, minMs float64) {
 	}
 }
 
-// missingError asks for a setting, and describes its value.
+// missingError returns the error for a missing setting. description says what to set it to.
 func missingError(field, description string) error {
 	return invalid.Setting(field, "missing", usererr.Missing(usererr.This).Remedy("Set it to %s.", description))
 }

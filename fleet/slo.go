@@ -46,8 +46,8 @@ type latencyGoal struct {
 	name              string
 	boundMs           float64
 	knownAtFirstToken bool // the latency is known at the first token, as TTFT is
-	// split returns the latency of a request, and how much of it the pool that prefills and the pool that
-	// decodes have added to its time on idle instances.
+	// split returns the latency of a request, and the delays that the prefill side and the decode side added to the
+	// latency on idle instances.
 	split func(*Completion) (ms, prefill, decode float64)
 
 	numRequests, numUnreachable int     // requests, and how many of them would miss the bound even on idle instances
@@ -80,9 +80,8 @@ func newSLO(s Setup) (Policy, error) {
 	policy.sizeRule = policy.desiredSize
 
 	// A pool that has shrunk too early misses its targets for as long as an instance takes to start. So the cooldown is
-	// extended by the start-up time, but at most doubled. The run's first cooldown is extended by the whole start-up
-	// time, by starting it later (cooldownStartMs), because only short outputs have ended then and demand looks too
-	// low.
+	// extended by the start-up time, but at most doubled. Early in a run only short outputs have ended, and the demand
+	// looks too low. The first cooldown therefore starts late, so that it is extended by the whole start-up time.
 	capped := min(s.StartupMs, s.CooldownMs)
 	policy.CooldownMs, policy.cooldownStartMs = s.CooldownMs+capped, s.StartupMs-capped
 
@@ -110,8 +109,8 @@ func newSLO(s Setup) (Policy, error) {
 	return policy, nil
 }
 
-// desiredSize is the policy's rule. It collects the window's requests as evidence, learns from that once there is
-// enough, and returns the size that the demand and the recent bursts need.
+// desiredSize is the policy's rule. It collects the window's completed requests as evidence, updates the load limit
+// once there are enough, and returns the size that the demand and the recent bursts need.
 func (sp *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
 	pool, evidence := &s.Pools[0], &sp.evidence
 	sp.recordLoad(s)
@@ -121,7 +120,9 @@ func (sp *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
 
 	for i := range s.Traffic.Completed {
 		c := &s.Traffic.Completed[i]
-		if factor, spanMs := sp.slack(c); c.ArrivalMs >= sp.backlogEndMs { // skip requests that arrived during a backlog
+
+		// Requests that arrived before the last backlog ended are not used as evidence.
+		if factor, spanMs := sp.slack(c); c.ArrivalMs >= sp.backlogEndMs {
 			load := sp.meanLoad(c.ArrivalMs, c.ArrivalMs+spanMs)
 			evidence.safeLoads = append(evidence.safeLoads, loadForWaitFactor(load, factor))
 			evidence.loadSum += load
@@ -132,8 +133,8 @@ func (sp *sloPolicy) desiredSize(s *Snapshot, currentSize int) int {
 	}
 
 	// Learn once ten requests lie beyond the percentile (the tail), or else after two minutes with five requests. The
-	// target is missed if the misses exceed the tail by a standard error. The safe load is the one that the
-	// percentile's share of the requests tolerate, hence the low percentile of their safe loads.
+	// target is missed if the misses exceed the tail by a standard error. The pool's safe load is the load that
+	// Percentile % of the requests tolerate, which is percentile 100 − Percentile of their safe loads.
 	n := float64(len(evidence.safeLoads))
 	tail := n * (100 - sp.Percentile) / 100
 	overdue := n >= 5 && s.AtMs-evidence.fromMs >= 120_000
@@ -155,10 +156,11 @@ func (sp *sloPolicy) dropEvidence(nowMs float64) {
 	e.numMissed = 0
 }
 
-// slack returns the factor by which this pool's delays could grow before a request misses a goal; below 1, it has
-// missed one. Goals that no size of this pool would meet are ignored, and the factor is infinite if none is left.
-// spanMs is the time from the arrival until the tightest goal was decided. Only the load in that time matters, since a
-// long output may end in a much larger pool than the request waited in.
+// slack returns the factor by which this pool's delays could grow before a request misses a goal. A factor below 1 is a
+// miss. Goals that no size of this pool would meet are ignored, and the factor is infinite if none is left. spanMs is
+// the time from the arrival until the tightest goal was decided. Only the load in that time matters, since a long
+// output may end in a much larger pool than the request waited in. slack also updates the goals' counters for the
+// findings, so it must be called once per request.
 func (sp *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 	factor, spanMs = math.Inf(1), c.E2EMs
 	for i := range sp.goals {
@@ -188,8 +190,7 @@ func (sp *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 		// what the other pool leaves of its half. If the other pool alone exceeds the budget, this pool cannot save the
 		// request.
 		budgetMs := float64((goal.boundMs - idleMs) * (1 - sp.Headroom))
-		if f := max(budgetMs-otherDelayMs, budgetMs/2) / poolDelayMs; poolDelayMs > 0 &&
-			otherDelayMs <= budgetMs && f < factor {
+		if f := max(budgetMs-otherDelayMs, budgetMs/2) / poolDelayMs; poolDelayMs > 0 && otherDelayMs <= budgetMs && f < factor {
 			factor, spanMs = f, c.E2EMs
 			if goal.knownAtFirstToken {
 				spanMs = latencyMs
@@ -199,7 +200,7 @@ func (sp *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 	return factor, spanMs
 }
 
-// recordLoad adds the window to the history of the load.
+// recordLoad appends the window to loadHistory, and drops entries older than lookbackMs, but keeps at least two.
 func (sp *sloPolicy) recordLoad(s *Snapshot) {
 	last := sp.loadHistory[len(sp.loadHistory)-1]
 	sp.loadHistory = append(sp.loadHistory, loadIntegral{
@@ -229,9 +230,7 @@ func (sp *sloPolicy) Findings() (findings metrics.Findings) {
 		if fraction := float64(g.numUnreachable) / float64(g.numRequests); 100*fraction > 100-sp.Percentile {
 			findings.Add("target_out_of_reach",
 				"No number of instances reaches %s ≤ %s ms, because %s of the requests take longer on an idle instance (%s ms on average): relax the SLO, or use faster instances.",
-				g.name,
-				human.Short(g.boundMs),
-				human.Percent(fraction),
+				g.name, human.Short(g.boundMs), human.Percent(fraction),
 				human.Count(g.unreachableSumMs/float64(g.numUnreachable)))
 		}
 	}

@@ -39,15 +39,15 @@ type Instance struct {
 	ID               int32
 	State            State
 	Waiting, Running int     // requests
-	KVUsage          float64 // share of the KV blocks that requests hold
-	Busy             float64 // share of the window spent in passes, since it became ready
+	KVUsage          float64 // fraction of the KV blocks that requests hold
+	Busy             float64 // fraction of the window spent in passes, since it became ready
 	// Under P/D disaggregation, Reserved counts the waiting requests that already hold KV blocks of a decode instance.
-	// Incoming counts those of them whose KV cache has not yet arrived from the prefill pool.
+	// Incoming counts the Reserved requests whose KV cache has not yet arrived from the prefill pool.
 	Reserved, Incoming int
-	// ReservedTokens counts the whole prompts of the Reserved requests, and WaitingTokens those of the other
-	// waiting ones, whatever is cached.
+	// ReservedTokens counts the prompt tokens of the Reserved requests. WaitingTokens counts the prompt tokens of the
+	// other waiting requests. Both include cached tokens.
 	ReservedTokens, WaitingTokens int64
-	Pass                          latency.Pass // the one that was scheduled last, or zero if the instance is idle
+	Pass                          latency.Pass // the last scheduled forward pass, or zero if the instance is idle
 }
 
 // Count returns the number of instances in a state.
@@ -97,12 +97,7 @@ func (p *Pool) Load() Load {
 	l := Load{Waiting: p.Queued}
 	for _, in := range p.Instances {
 		if in.State == Ready {
-			l = Load{
-				l.Waiting + in.Waiting,
-				l.Running + in.Running,
-				l.KVUsage + in.KVUsage,
-				l.Busy + in.Busy,
-			}
+			l = Load{l.Waiting + in.Waiting, l.Running + in.Running, l.KVUsage + in.KVUsage, l.Busy + in.Busy}
 		}
 	}
 	n := float64(max(p.Count(Ready), 1))

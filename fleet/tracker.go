@@ -2,7 +2,7 @@ package fleet
 
 import "math"
 
-// trackerKeys are the settings of all policies that track a target.
+// trackerKeys appends the settings that every [targetTracker] uses to a policy's own keys.
 func trackerKeys(policyKeys ...string) []string {
 	return append(policyKeys, "min", "max", "interval_ms", "startup_ms", "cooldown_ms", "hysteresis")
 }
@@ -30,7 +30,9 @@ func (t *targetTracker) Tick(s *Snapshot, targets []int) float64 {
 	t.peakSize = max(t.peakSize, t.Min, min(t.desiredSize(s, currentSize), maxSize))
 
 	targets[0] = currentSize
-	if t.peakSize >= currentSize || s.AtMs-t.cooldownStartMs >= t.CooldownMs { // the pool is not too large, or the cooldown is over
+
+	// Apply the peak if the pool is not too large, or if the cooldown is over.
+	if t.peakSize >= currentSize || s.AtMs-t.cooldownStartMs >= t.CooldownMs {
 		targets[0] = t.peakSize
 		t.cooldownStartMs = s.AtMs
 		t.peakSize = 0
@@ -38,8 +40,8 @@ func (t *targetTracker) Tick(s *Snapshot, targets []int) float64 {
 	return s.AtMs + t.IntervalMs
 }
 
-// desiredSize returns the desired size before the cooldown applies. Whatever the rule says, a pool does not shrink
-// while no instance is ready, and keeps one while it has work.
+// desiredSize returns the size before the cooldown applies. Whatever sizeRule says, a pool does not shrink while no
+// instance is ready, and keeps at least one instance while it has work.
 func (t *targetTracker) desiredSize(s *Snapshot, currentSize int) int {
 	p := &s.Pools[0]
 	size := t.sizeRule(s, currentSize)
@@ -50,7 +52,9 @@ func (t *targetTracker) desiredSize(s *Snapshot, currentSize int) int {
 	if l := p.Load(); s.Traffic.Offered+l.Waiting+l.Running > 0 {
 		return max(size, 1)
 	}
-	if size == 1 && p.Count(Starting) == 0 { // an idle pool may empty, although old arrivals still leave a little demand
+
+	// An idle pool may scale to zero, although old arrivals still leave a little demand.
+	if size == 1 && p.Count(Starting) == 0 {
 		return 0
 	}
 	return size

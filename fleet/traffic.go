@@ -32,7 +32,7 @@ type Completion struct {
 	PrefillDelayMs, HandoffDelayMs, DecodeDelayMs float64
 }
 
-// Figure reads one number of a completed request.
+// Figure extracts one metric from a completed request. It returns NaN if the metric is undefined.
 type Figure func(*Completion) float64
 
 // TTFT is the time to first token in ms.
@@ -44,16 +44,16 @@ func TPOT(c *Completion) float64 { return c.TPOTMs }
 // E2E is the time to the last token in ms.
 func E2E(c *Completion) float64 { return c.E2EMs }
 
-// HitRate is the share of the prompt that came from a cache.
+// HitRate is the fraction of the prompt that came from a cache.
 func HitRate(c *Completion) float64 { return float64(c.CachedTokens) / float64(c.InputTokens) }
 
-// Mean returns the mean of a figure's defined values, or NaN if there are none.
+// Mean returns the mean of f over the completed requests, skipping NaNs. It returns NaN if no value is left.
 func (t *Traffic) Mean(f Figure) float64 {
 	values := t.definedValues(f)
 	return lists.Sum(values) / float64(len(values))
 }
 
-// Percentile returns the p-th percentile of a figure's defined values, or NaN if there are none.
+// Percentile returns the p-th percentile of f over the completed requests. It treats NaNs as [Traffic.Mean] does.
 func (t *Traffic) Percentile(f Figure, p float64) float64 { return percentile(t.definedValues(f), p) }
 
 // AcceptLength returns the mean number of tokens per request and decode pass.

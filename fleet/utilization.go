@@ -14,7 +14,7 @@ func init() {
 // sizeForUtilization asks for the capacity in use ÷ target_utilization. With the default metric, the capacity in use is
 // the demand. The metrics busy and occupancy read the ready instances, and follow the rule of Kubernetes' autoscaler:
 //
-//	occupancy = max(share of KV blocks in use, (running + waiting) ÷ batch slots)
+//	occupancy = max(fraction of KV blocks in use, (running + waiting) ÷ batch slots)
 func (s *Setup) sizeForUtilization(snapshot *Snapshot, currentSize int) int {
 	p := &snapshot.Pools[0]
 	if s.Metric == "auto" {
@@ -24,8 +24,7 @@ func (s *Setup) sizeForUtilization(snapshot *Snapshot, currentSize int) int {
 	l, ready := p.Load(), float64(p.Count(Ready))
 	used := l.Busy
 	if s.Metric == "occupancy" {
-		used = max(l.KVUsage,
-			float64(l.Running+l.Waiting)/max(ready*float64(p.MaxSeqs), 1))
+		used = max(l.KVUsage, float64(l.Running+l.Waiting)/max(ready*float64(p.MaxSeqs), 1))
 	}
 
 	pressure := used / s.TargetUtilization

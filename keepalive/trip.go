@@ -16,7 +16,7 @@ type Trip struct {
 	connReused                          atomic.Bool
 }
 
-// atomicTime is an atomic time in ms.
+// atomicTime holds a time in ms as the bits of a float64.
 type atomicTime struct{ bits atomic.Uint64 }
 
 func (t *atomicTime) set(ms float64) { t.bits.Store(math.Float64bits(ms)) }
@@ -49,7 +49,6 @@ func tripOf(ctx context.Context) *Trip {
 	return &Trip{nowMs: func() float64 { return float64(time.Since(start)) / 1e6 }}
 }
 
-// beginAttempt resets t for a new attempt.
 func (t *Trip) beginAttempt() {
 	t.connReused.Store(false)
 	for _, timestamp := range []*atomicTime{&t.connectedAt, &t.writtenAt, &t.firstByteAt} {

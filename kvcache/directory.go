@@ -15,8 +15,9 @@ type Directory struct {
 	scratch         []int32
 	nodesAfterSweep int
 	onChange        func(Change)
-	// recentNodes is a shortcut to recently added nodes, by the hash of their last block. A request stores its output block
-	// by block, each with its own time and thus in its own node. Without tails, each store would walk all those nodes.
+	// recentNodes is a shortcut to recently added nodes, by the hash of their last block. A request stores its output
+	// block by block, each with its own time and thus in its own node. Without the shortcut, each store would walk all
+	// those nodes.
 	recentNodes [numRecentSlots]int32
 }
 
@@ -109,9 +110,9 @@ func (d *Directory) Store(instance int32, hashes []uint64, from, to int32, atMs 
 	d.sweep(atMs)
 }
 
-// Use records a lookup at atMs. The first hits blocks of hashes were on the device, which renews
-// their entries. The first found blocks were on the device or in host memory, which marks their
-// host copies as recently used. Blocks whose pass is still running are not renewed.
+// Use records a lookup at atMs. deviceBlocks counts the leading blocks of hashes that were on the device; their entries
+// are published again, unless the pass that computes them is still running. localBlocks counts the leading blocks that
+// were on the device or in host memory; their host copies are marked as recently used.
 func (d *Directory) Use(instance int32, hashes []uint64, deviceBlocks, localBlocks int32, atMs float64) {
 	for _, n := range d.coverRange(hashes, 0, deviceBlocks, false) {
 		if e := d.findEntry(n, instance); e != noIndex && d.entries[e].data.onDevice {
@@ -149,7 +150,8 @@ func (d *Directory) Evict(instance int32, hashes []uint64, lo, hi int32, atMs fl
 	}
 }
 
-// withdrawEntry withdraws an entry whose last copy was evicted at atMs.
+// withdrawEntry schedules the withdrawal of entry e of node n, whose last copy was evicted at atMs. It drops the entry
+// if other instances cannot see it any more.
 func (d *Directory) withdrawEntry(n, e int32, atMs float64) {
 	state := &d.entries[e].data
 	state.withdrawnMs = min(state.withdrawnMs, atMs+d.visibility.WithdrawMs)
@@ -168,7 +170,8 @@ func (d *Directory) withdrawEntry(n, e int32, atMs float64) {
 	}
 }
 
-// dropEntry drops entry e of node n. It then removes the node and its ancestors as far as they are left empty.
+// dropEntry drops entry e of node n. It also removes the node and its ancestors, if that leaves them without entries
+// and children.
 func (d *Directory) dropEntry(n, e int32) {
 	d.removeEntry(n, e)
 	for n != rootNode && d.nodes[n].firstEntry == noIndex && d.nodes[n].numChildren == 0 {
@@ -220,17 +223,17 @@ func (d *Directory) coverRange(hashes []uint64, from, to int32, create bool) []i
 	parent := d.walkStart(hashes, from)
 	for block := d.nodes[parent].hi; block < to; block = d.nodes[parent].hi {
 		end := to
-
-		// Stop at block from first, so that a node begins there.
-		if block < from {
+		if block < from { // end a node at from, so that the next one begins exactly there
 			end = from
 		}
 
 		child, matchEnd := d.matchChild(parent, hashes, end) // child is 0 if none matches
 		switch {
 		case child != 0:
-			mayMerge := block != from && parent != rootNode && d.nodes[parent].numChildren == 1 // the boundary at from must stay
-			if mayMerge && d.tryMerge(parent, child) && block > from {                          // the parent has become part of the child
+			// Nodes that meet at from must not merge. A merge makes the parent part of the child, so a parent that is
+			// already in the result must be removed from it.
+			mayMerge := block != from && parent != rootNode && d.nodes[parent].numChildren == 1
+			if mayMerge && d.tryMerge(parent, child) && block > from {
 				nodes = nodes[:len(nodes)-1]
 			}
 			if matchEnd < d.nodes[child].hi {
@@ -254,13 +257,15 @@ func (d *Directory) coverRange(hashes []uint64, from, to int32, create bool) []i
 	return nodes
 }
 
-// recentSlot returns the place in tails for a node that ends after the given number of blocks. Collisions overwrite it.
+// recentSlot returns the slot in recentNodes for a node that ends after the given number of blocks. Colliding nodes
+// overwrite each other.
 func (d *Directory) recentSlot(hashes []uint64, blocks int32) *int32 {
 	return &d.recentNodes[d.hashAt(hashes, blocks-1)%numRecentSlots]
 }
 
-// walkStart returns the node from which a walk to the given block can start. That is the node that ends there, if the
-// same request has just added it as a single block. Otherwise it is the root.
+// walkStart returns the node from which a walk can start if it may skip the given number of leading blocks. If the same
+// request has just added the last of those blocks as a leaf of its own, the result is that leaf. Otherwise, and always
+// with trimsHashes, it is the root.
 func (d *Directory) walkStart(hashes []uint64, blocks int32) int32 {
 	if blocks == 0 || d.trimsHashes {
 		return rootNode
@@ -315,7 +320,8 @@ func (d *Directory) tryMerge(parent, child int32) bool {
 	return true
 }
 
-// sweep drops expired and withdrawn entries whenever the tree has doubled since the last sweep.
+// sweep drops the entries that have no copy and are not visible at atMs. It does so only if the tree has doubled since
+// the last sweep.
 func (d *Directory) sweep(atMs float64) {
 	if live := len(d.nodes) - len(d.freeNodes); live < 2*d.nodesAfterSweep+1024 { // a small tree is not worth a sweep
 		return

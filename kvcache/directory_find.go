@@ -32,7 +32,8 @@ func (s Source) Tier() Tier {
 	return RemoteTier
 }
 
-// Holder returns the instance that holds the blocks: the remote owner, or else finder, which looked for them.
+// Holder returns the remote owner of the blocks. For host memory or a store it returns finder, the instance that looked
+// for them.
 func (s Source) Holder(finder int32) int32 {
 	if s.Host || s.Store {
 		return finder
@@ -132,8 +133,7 @@ func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit i
 		numRanges := 0
 		source := Source{From: ranges[i].lo}
 		if d.inHost(ranges[i].node, f) {
-			for source.Host = true; i+numRanges < len(ranges) &&
-				d.inHost(ranges[i+numRanges].node, f); numRanges++ {
+			for source.Host = true; i+numRanges < len(ranges) && d.inHost(ranges[i+numRanges].node, f); numRanges++ {
 				source.Blocks = ranges[i+numRanges].hi - source.From
 			}
 		} else if f.Remote {
@@ -186,13 +186,12 @@ func (d *Directory) bestOwner(ranges []nodeRange, f *Finder, atMs float64) (best
 	return best, maxRanges
 }
 
-// rangesHeldBy counts the leading ranges that the meta store lists for an owner, up to one in the finder's host memory.
+// rangesHeldBy counts the leading ranges that the meta store lists for an owner. It stops before a range that is in the
+// finder's host memory.
 func (d *Directory) rangesHeldBy(ranges []nodeRange, owner int32, f *Finder, atMs float64) int {
 	for i, part := range ranges {
 		e := d.findEntry(part.node, owner)
-		if e == noIndex ||
-			!d.isVisible(&d.entries[e].data, atMs) ||
-			d.inHost(part.node, f) {
+		if e == noIndex || !d.isVisible(&d.entries[e].data, atMs) || d.inHost(part.node, f) {
 			return i
 		}
 	}

@@ -11,7 +11,8 @@ func (d *Directory) ExtendInHost(prefix, extended []int32, hashes []uint64) {
 			state := &d.entries[e].data
 			prefixEnd := extended[state.instance]
 			continues := state.onHost && part.lo <= prefixEnd && prefixEnd < part.hi
-			if continues && (!state.onDevice || prefixEnd > prefix[state.instance]) { // the device matters only for the first added block
+			// A copy on the device prevents only the start of an extension.
+			if continues && (!state.onDevice || prefixEnd > prefix[state.instance]) {
 				extended[state.instance] = part.hi
 			}
 		}

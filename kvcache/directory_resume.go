@@ -4,15 +4,16 @@ package kvcache
 // that prefix were stored too. vLLM 0.35's OffloadingConnector stores them at the same few positions as the GPU's cache
 // (offloading/store_triggers/candidates.py).
 
-// Resume records that an instance has stored the windows and states at the end of the first blocks of hashes. In host
-// memory they take the room of size blocks, and are evicted together with the last block of that prefix.
+// Resume records that an instance has stored the windows and states that follow blocks [0, prefixBlocks) of hashes. In
+// host memory they occupy stateBlocks blocks, and are evicted together with the last block of that prefix.
 func (d *Directory) Resume(instance int32, hashes []uint64, prefixBlocks, stateBlocks int32, atMs float64) {
 	d.addResumePoint(instance, hashes, prefixBlocks, stateBlocks, atMs)
 }
 
-// addResumePoint is [Directory.Resume]. It returns the blocks of room that it took in host memory.
-func (d *Directory) addResumePoint(instance int32, hashes []uint64, prefixBlocks, stateBlocks int32, atMs float64) (added int32) {
-	// lastBlockState returns the instance's state for the last of the blocks, or a blank one if it has none.
+// addResumePoint is [Directory.Resume]. It returns the number of blocks that it allocated in host memory.
+func (d *Directory) addResumePoint(
+	instance int32, hashes []uint64, prefixBlocks, stateBlocks int32, atMs float64) (added int32) {
+	// lastBlockState returns the instance's state for the last block of the prefix, or a blank one if it has none.
 	lastBlockState := func() *instanceState {
 		if nodes := d.coverRange(hashes, prefixBlocks-1, prefixBlocks, false); len(nodes) > 0 {
 			if e := d.findEntry(nodes[0], instance); e != noIndex {

@@ -27,16 +27,16 @@
 //   - A [Lease] refers to every node from the root to the end of its registered blocks.
 //   - Each unreferenced copy is in the eviction queue once, in order of release, a request's last block first.
 //
-// [Groups] shares a pool among KV cache groups: full attention, sliding windows and recurrent states. A hit
-// must end at a resume point, where the windows and states are cached as well. A spec stands for one full-attention
-// group, or for consecutive equal window or state groups. A request's table has a row for each spec, with an entry for
-// each block's worth of tokens. A cached block of a window or state is a set, which has one copy for each group of its
-// spec.
+// [Groups] shares a pool among KV cache groups: full attention, sliding windows and recurrent states. A hit must end at
+// a resume point, where the windows and states are cached as well. A spec describes one full-attention group ("full
+// group" for short), or consecutive equal window or state groups. A request's table has a row for each spec, with an
+// entry for each block's worth of tokens. A cached block of a window or state is a set, which has one copy for each
+// group of its spec.
 //
 // # The radix cache
 //
 // A [Radix] holds pages under a radix tree. A [Claim] locks a path and owns private pages after it. Unlocked
-// nodes are evictable, and go leaf by leaf. A [Side] pool adds the windows or states of a hybrid model.
+// nodes are evictable, and are evicted leaf by leaf. A [Side] pool adds the windows or states of a hybrid model.
 //
 // # Below the GPU
 //

@@ -19,13 +19,15 @@ type GroupRules struct {
 	Groups   []Group
 	WordSize int // tokens per block hash; it divides all block sizes
 	// Retention is the distance in tokens between periodic resume points, the positions at which windows and states are
-	// cached so that a hit can end there: 0 for none, negative for all.
+	// cached so that a hit can end there. 0 means no periodic points, and a negative value puts one at every multiple
+	// of [Groups.Unit].
 	Retention int
 	Drafts    int // blocks that a state group keeps for draft tokens
 	Lookahead int // slots of attention groups beyond the tokens of a pass
-	MaxLen    int // tokens of a request; 0: no limit
-	InFlight  int // tokens that all passes in flight can have
-	// DetachedCheckpoints: a state saved inside a chunk is in no table, as in vLLM 0.36. It needs [Groups.End].
+	MaxLen    int // maximum tokens of a request; 0 means no limit
+	InFlight  int // maximum tokens of all passes in flight together
+	// DetachedCheckpoints means that a state saved inside a chunk is in no table, as in vLLM 0.36. The caller must then
+	// call [Groups.End] after scheduling each pass.
 	DetachedCheckpoints bool
 }
 
@@ -42,7 +44,7 @@ type Groups struct {
 	unitTokens                      int               // least common multiple of the block sizes
 	cachesStates                    bool              // states are cached, so chunks must end at block boundaries; see Cut
 	resumeCache                     resumeBlocks      // the cached blocks of windows and states
-	evictableQueues                 [2]evictableQueue // evictable window and state blocks: released ones, and those to evict first
+	evictableQueues                 [2]evictableQueue // at releasedQueue and deprioritizedQueue
 	lastMark                        int32             // the last number that newMark has used
 	step                            int               // counts calls of Begin
 	numGrowingTables                int               // tables that hold blocks, and whose output others may look up
@@ -51,8 +53,8 @@ type Groups struct {
 	probeTable                      Table // scratch for Resident
 }
 
-// groupSpec stands for consecutive window or state groups with the same KV cache spec, whose tables
-// always have the same shape, or for a single full group.
+// groupSpec describes consecutive window or state groups with the same KV cache spec, whose tables
+// always have the same shape, or a single full-attention group.
 type groupSpec struct {
 	blockSize       int // tokens per block
 	numGroups       int
@@ -111,10 +113,7 @@ func NewGroups(pool *Pool, rules GroupRules) *Groups {
 
 	// The low bits of a copy's number must fit the groups of the largest spec.
 	for i := range g.specs {
-		g.resumeCache.groupBits = max(
-			g.resumeCache.groupBits,
-			bits.Len(uint(g.specs[i].numGroups-1)),
-		)
+		g.resumeCache.groupBits = max(g.resumeCache.groupBits, bits.Len(uint(g.specs[i].numGroups-1)))
 	}
 	g.resumeCache.grow()
 
@@ -185,7 +184,8 @@ func (g *Groups) Decoding(prompt, position int) (n int) {
 		case !spec.isState:
 			lo, _ := spec.neededBlocks(position - 1)
 			n += spec.numGroups * (ceilDiv(position+g.Lookahead, spec.blockSize) - lo)
-		case g.decodeStateEntry(spec, &t, (numEntries-1)*spec.blockSize) >= 0: // it keeps its last completed state beside the running one
+		case g.decodeStateEntry(spec, &t, (numEntries-1)*spec.blockSize) >= 0:
+			// The request keeps its last completed state beside the running one.
 			n += spec.numGroups * (2 + g.Drafts)
 		default:
 			n += spec.numGroups * (1 + g.Drafts)
@@ -215,14 +215,14 @@ func (g *Groups) Unchanged(computed, lag int) int {
 		return ceilDiv(position, size)*size - position
 	}
 
-	n := toBoundary(computed+1-lag, g.unitTokens) // it registers blocks
+	n := toBoundary(computed+1-lag, g.unitTokens) // until the request registers blocks
 	for i := range g.specs {
 		spec := &g.specs[i]
-		n = min(n, toBoundary(computed, spec.blockSize)) // it takes a block
+		n = min(n, toBoundary(computed, spec.blockSize)) // until it takes a block
 		if !spec.isFullAttention {
-			n = min(n, toBoundary(computed-lag-spec.lookbackTokens, spec.blockSize)) // it releases one
+			n = min(n, toBoundary(computed-lag-spec.lookbackTokens, spec.blockSize)) // until it releases one
 		}
-		if spec.isState { // it completes a state, which replaces the one that it keeps
+		if spec.isState { // until it completes a state, which replaces the one that it keeps
 			n = min(n, toBoundary(computed-lag, spec.blockSize))
 		}
 	}

@@ -17,12 +17,15 @@ type detachedCheckpoint struct {
 // retention interval, the last boundary inside the prompt (docs/design/hybrid.md 4).
 func (g *Groups) checkpointPosition(spec *groupSpec, t *Table, c Chunk) int {
 	position := (c.End - 1) / spec.blockSize * spec.blockSize
-	wanted := c.End >= c.Last || g.Retention != 0 // 0.35: the last chunk of a prefill, or any under a retention interval
-	if g.DetachedCheckpoints {                    // MambaManager._select_prefill_checkpoint
+	// vLLM 0.35 saves a checkpoint in the last chunk of a prefill, or in any chunk if Retention is set.
+	wanted := c.End >= c.Last || g.Retention != 0
+	if g.DetachedCheckpoints { // MambaManager._select_prefill_checkpoint
 		if g.Retention == 0 {
 			position = (t.promptTokens - 1) / spec.blockSize * spec.blockSize
 		}
-		wanted = position < c.End && c.Start+1 < c.Last // the chunk covers it, and more than one token is left to prefill
+
+		// The chunk must cover the position, and more than one token must be left to prefill.
+		wanted = position < c.End && c.Start+1 < c.Last
 	}
 
 	if wanted && position > c.Start && c.Start%spec.blockSize == 0 {

@@ -6,15 +6,15 @@ import (
 )
 
 // Window and state blocks share the pool's eviction order with the blocks of full attention, but are not in its tree.
-// Their evictable copies wait in two queues of their own. In the pool's order, one placeholder entry stands for each
+// Their evictable copies wait in two queues of their own. In the pool's order, one placeholder entry represents each
 // run of consecutive items of a queue. A placeholder has the node resumeNode, and reuses the fields of [blockCopy]:
-// lease says which queue it stands for, and numBlocks for how many items.
+// lease is the index of the queue, and numBlocks is the number of items.
 
 const resumeNode int32 = -2
 
 const (
 	releasedQueue      = iota // in order of release, among the pool's other blocks
-	deprioritizedQueue        // before all else, oldest first
+	deprioritizedQueue        // evicted before all other blocks, oldest first
 )
 
 // evictableCopy is an item of a queue. A release writes a fresh negative mark both here and into resumeBlocks.refs of
@@ -28,8 +28,9 @@ type evictableQueue struct {
 	head   int
 }
 
-// release drops one reference to each of the copies, which are listed entry by entry with one for each group. It goes
-// group by group, last entry first. It queues the copies that lose their last reference, and returns their number.
+// release drops one reference to each of the copies, in which each table entry has one consecutive element per group.
+// It goes group by group, last entry first. It queues the copies that lose their last reference, and returns their
+// number.
 func (q *evictableQueue) release(copies []int32, groups int, refs []int32, mark int32) (n int) {
 	if cap(q.copies)-len(q.copies) < len(copies) {
 		q.makeRoom(len(copies))
@@ -63,7 +64,7 @@ func (q *evictableQueue) makeRoom(n int) {
 	q.head = 0
 }
 
-// newMark returns a negative number that no item in a queue has.
+// newMark returns a fresh negative mark for an [evictableCopy]. Marks repeat only after math.MaxInt32 calls.
 func (g *Groups) newMark() int32 {
 	g.lastMark = g.lastMark%math.MaxInt32 + 1
 	return -g.lastMark
@@ -80,7 +81,7 @@ func (g *Groups) queueForEviction(queue uint32, n int) {
 	switch {
 	case n == 0:
 	case e != noIndex && pool.entries[e].node == resumeNode && pool.entries[e].data.lease == queue:
-		// The entry at that end of the order stands for this queue already.
+		// That end of the order already has a placeholder for this queue.
 		pool.entries[e].data.numBlocks += int32(n)
 	case queue == deprioritizedQueue:
 		pool.pushOldest(&pool.evictionQueue, pool.newEntry(resumeNode, blockCopy{lease: queue, numBlocks: int32(n)}))
@@ -95,8 +96,8 @@ func (g *Groups) queueForEviction(queue uint32, n int) {
 	}
 }
 
-// evictCopies drops at most n of the copies for which e, a placeholder at the front of the pool's eviction order,
-// stands.
+// evictCopies evicts at most n of the copies that placeholder e represents. e must be first in the pool's eviction
+// order.
 func (g *Groups) evictCopies(e, n int32) {
 	pool := g.pool
 	placeholder := &g.pool.entries[e].data
@@ -169,16 +170,17 @@ func (g *Groups) compactQueue(queue uint32) {
 	q.head = 0
 }
 
-// A lineage links the states of a conversation, each to the one before it (see groupSpec.lineage). These values
-// stand in for such a link. They are even, unlike keys.
+// A lineage links the states of a conversation, each to the one before it (see groupSpec.lineage). These markers can
+// take the place of a link. They are even, and so differ from all keys.
 const (
 	rootState     = 0 // the state begins a conversation or a branch
 	extendedState = 2 // a request has already gone on from the state
 )
 
-// supersedeState notes that a request went on from the state origin and left the state tip; all three arguments are
-// keys. The conversation is unlikely to return to the state before origin, so that state is evicted first. It is spared
-// if it is a junction or if requests have branched there (vLLM 0.35 _deprioritize_superseded_state).
+// supersedeState notes that a finished request resumed from the state origin, and that tip is the deepest state that it
+// cached. origin, tip and junction are keys, or 0 for none. The conversation is unlikely to return to the state before
+// origin, so that state is evicted first. It is spared if it is a junction or if requests have branched there (vLLM
+// 0.35 _deprioritize_superseded_state).
 func (g *Groups) supersedeState(spec *groupSpec, origin, tip, junction uint64) {
 	g.pool.evictDeferred()
 	for len(spec.lineage) < spec.numGroups {
@@ -220,6 +222,6 @@ func (g *Groups) deprioritize(c int32) {
 		return
 	}
 	g.resumeCache.refs[c] = 1 // take a reference, and release it into the other queue
-	g.queueForEviction(deprioritizedQueue, g.evictableQueues[deprioritizedQueue].release(
-		[]int32{c}, 1, g.resumeCache.refs, g.newMark()))
+	g.queueForEviction(deprioritizedQueue,
+		g.evictableQueues[deprioritizedQueue].release([]int32{c}, 1, g.resumeCache.refs, g.newMark()))
 }

@@ -12,7 +12,7 @@ type GroupHit struct {
 	Loose int32
 	// Growing means that a decoding request may lengthen the hit.
 	Growing bool
-	// Fresh means that the pass being scheduled has yet to compute one of its states.
+	// Fresh means that the pass being scheduled has yet to compute one of the hit's states.
 	Fresh bool
 }
 
@@ -81,7 +81,8 @@ func (g *Groups) Resident(hashes []uint64, limit int) int {
 	return g.lastResumePoint(&g.probeTable, longest, g.specs)
 }
 
-// longestFullHit returns the longest hit of all full groups.
+// longestFullHit returns the longest prefix, of at most limit tokens, that every full-attention group has cached,
+// rounded down to the unit. For growing, see [Hit].
 func (g *Groups) longestFullHit(t *Table, limit int) (tokens int, growing bool) {
 	if !g.pool.caching {
 		return 0, false

@@ -19,7 +19,8 @@ func (g *Groups) Cut(t *Table, c Chunk, knownTokens, maxChunk int) int {
 	}
 
 	end := c.End
-	canAlign := g.floorToUnit(end) > c.Start || g.unitTokens <= maxChunk // false if chunks are too small ever to span a block
+	// A chunk cannot be aligned if it reaches no boundary and all chunks are smaller than the unit.
+	canAlign := g.floorToUnit(end) > c.Start || g.unitTokens <= maxChunk
 	if end < c.Last && canAlign {
 		end = g.floorToUnit(end)
 	}
@@ -43,8 +44,7 @@ func (g *Groups) Cut(t *Table, c Chunk, knownTokens, maxChunk int) int {
 // demandPerGroup returns how many new blocks a chunk takes in each group of a spec.
 func (g *Groups) demandPerGroup(spec *groupSpec, t *Table, row *tableRow, c Chunk) int {
 	if !spec.isState {
-		return max(0, ceilDiv(min(c.End+g.Lookahead, g.MaxLen), spec.blockSize)-
-			row.numEntries)
+		return max(0, ceilDiv(min(c.End+g.Lookahead, g.MaxLen), spec.blockSize)-row.numEntries)
 	}
 
 	maxBlocks := 1 + min(1, g.checkpointPosition(spec, t, c)) // the running state, and a checkpoint if there is one
@@ -62,8 +62,9 @@ func (g *Groups) Demand(t *Table, c Chunk) (n int) {
 	return n
 }
 
-// WholeDemand returns the new blocks that admission asks for under scheduler_reserve_full_isl. c must be all that is
-// left of the request's known tokens. A window asks for no more than its widest extent, and a state for one chunk.
+// WholeDemand returns the number of new blocks that admission requires under scheduler_reserve_full_isl. c must cover
+// all remaining known tokens of the request. A window requires no more than its widest extent, and a state only the
+// blocks of one chunk.
 func (g *Groups) WholeDemand(t *Table, c Chunk) (n int) {
 	for i := range g.specs {
 		switch spec, row := &g.specs[i], &t.rows[i]; {
@@ -102,8 +103,8 @@ func (g *Groups) Grow(t *Table, c Chunk) {
 	g.pool.Grow(int32(total))
 }
 
-// growState adds a chunk's entries to the row of a state group: one for the state at the chunk's end, one before it if
-// the request holds a checkpoint, and after it the draft blocks. The other entries that the chunk covers get no block.
+// growState adds a chunk's entries to the row of a state group. In order, they are the checkpoint, if the table holds
+// one, the state at the chunk's end, and the draft blocks. The other entries that the chunk covers get no block.
 func (g *Groups) growState(spec *groupSpec, t *Table, row *tableRow, c Chunk) {
 	row.checkpointPos = g.checkpointPosition(spec, t, c)
 	endEntry := ceilDiv(c.End, spec.blockSize)
@@ -153,18 +154,19 @@ func (g *Groups) Trim(t *Table, settled int) {
 		switch {
 		case keepFrom < 0: // no decode state: keep only what the next token needs
 			keepFrom, _ = spec.neededBlocks(settled)
-		case !g.DetachedCheckpoints: // vLLM 0.35 releases all before the decode state
+		case !g.DetachedCheckpoints: // vLLM 0.35 releases all blocks before the decode state
 		case row.hasBlock(keepFrom): // vLLM 0.36 does so only if the request has a block for that state
 			row.keepsDecodeState = true
-		case row.keepsDecodeState: // it has none, so the older decode state stays (vLLM 0.36 _decode_resume_blocks)
+		case row.keepsDecodeState: // without such a block, the older decode state stays (vLLM 0.36 _decode_resume_blocks)
 			continue
 		}
 		g.releaseBefore(spec, row, keepFrom)
 	}
 }
 
-// Register caches blocks among a request's first tokens: all in full groups, and in the others those
-// that a resume point needs. hashable counts the tokens whose blocks have a known identity.
+// Register caches a request's blocks that lie within the given number of leading tokens. Full-attention groups cache
+// all of these blocks, and the other groups those that a resume point needs. hashable counts the tokens whose blocks
+// have a known hash.
 func (g *Groups) Register(t *Table, tokens, hashable int) {
 	g.watcher.news = g.watcher.news[:0]
 	if !g.pool.caching {
@@ -207,7 +209,8 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	for i, position := range [...]int{t.promptTokens - 1, t.junction, t.promptTokens} {
 		points[i].lo, points[i].hi = spec.neededBlocks(g.floorToUnit(position))
 	}
-	if spec.isState && row.checkpointPos == g.floorToUnit(t.promptTokens) { // the checkpoint of a preempted and resumed request does not count
+	// The checkpoint of a preempted and resumed request does not count as a resume point.
+	if spec.isState && row.checkpointPos == g.floorToUnit(t.promptTokens) {
 		points[2] = entryRange{}
 	}
 
@@ -271,12 +274,7 @@ func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 			g.cacheEntry(i, t, decodeEntry)
 		}
 		if finished && spec.isState && g.cachesStates {
-			g.supersedeState(
-				spec,
-				spec.keyAt(t, row.hitPos),
-				spec.keyAt(t, row.lastCachedPos),
-				spec.keyAt(t, t.junction),
-			)
+			g.supersedeState(spec, spec.keyAt(t, row.hitPos), spec.keyAt(t, row.lastCachedPos), spec.keyAt(t, t.junction))
 		}
 
 		g.dropDetached(spec, t)

@@ -9,9 +9,9 @@ import "slices"
 type resumeBlocks struct {
 	sets      []copySet
 	groupBits int     // copy i of set s has the number s<<groupBits + i
-	refs      []int32 // by copy: its references; 0: evicted; below 0: evictable, see [evictableCopy]
+	refs      []int32 // reference count by copy; 0 means evicted, and a negative value evictable (see [evictableCopy])
 	buckets   []int32 // hash chains of sets, newest first; the length is a power of two
-	freeSets  []int32 // free sets
+	freeSets  []int32
 }
 
 // copySet is one registration of the block that ends a prefix.
@@ -94,7 +94,7 @@ func (r *resumeBlocks) grow() {
 	}
 }
 
-// setsWithKey yields the sets that have a key, newest first.
+// setsWithKey yields the sets that have the given key, newest first.
 func (r *resumeBlocks) setsWithKey(key uint64) func(func(int32) bool) {
 	return func(yield func(int32) bool) {
 		for s := *r.bucket(key); s != 0; s = r.sets[s].next {
@@ -185,9 +185,7 @@ func (g *Groups) cacheEntry(specIndex int, t *Table, i int) (set int32) {
 		row.cachedEntries[pos] = row.cachedEntries[pos-1]
 		row.cachedEntries[pos-1] = i
 		for k := pos * spec.numGroups; k < (pos+1)*spec.numGroups; k++ {
-			row.copyNumbers[k-spec.numGroups], row.copyNumbers[k] =
-				row.copyNumbers[k],
-				row.copyNumbers[k-spec.numGroups]
+			row.copyNumbers[k-spec.numGroups], row.copyNumbers[k] = row.copyNumbers[k], row.copyNumbers[k-spec.numGroups]
 		}
 	}
 	return set

@@ -9,12 +9,12 @@ type Table struct {
 	prefixHashes    []uint64 // at i, the hash of hashes[:i+1]; filled on demand
 	promptTokens    int
 	junction        int        // where the hit in full attention ended, if windows or states cut it shorter; otherwise 0
-	sharesOutput    bool       // others may look up what it generates
-	holdsBlocks     bool       // it has taken its hit, and is not released yet
+	sharesOutput    bool       // others may look up what the request generates
+	holdsBlocks     bool       // the table has taken its hit, and is not released yet
 	rows            []tableRow // by spec
 }
 
-// tableRow is a request's block table in the groups of one spec. Entry i stands for the tokens of block i. A full group
+// tableRow is a request's block table in the groups of one spec. Entry i covers the tokens of block i. A full group
 // has a block for every entry, held through lease. A window or state has blocks only for the entries in heldRanges; the
 // others are gaps, which vLLM fills with its null block.
 type tableRow struct {
@@ -30,17 +30,17 @@ type tableRow struct {
 	copiesStorage []int32
 
 	hasDraftBlocks        bool
-	keepsDecodeState      bool // its first entry is a state saved in decode, which stays until a later one replaces it
+	keepsDecodeState      bool // the first held entry is a decode state, kept until a later one replaces it
 	checkpointPos         int  // position of the last chunk's checkpoint, or 0
-	hitPos, lastCachedPos int  // positions of the state that it hit and of the deepest that it registered
+	hitPos, lastCachedPos int  // positions of the state that the request hit, and of its deepest cached state
 }
 
 // entryRange is the entries [lo, hi) of a table.
 type entryRange struct{ lo, hi int }
 
-// Open prepares t, which holds nothing, for a request. With caching, hashes must cover all tokens that the request can
-// reach. public counts the leading hashes that routers and cache tiers may learn of, and prompt the tokens of the
-// prompt. grows means that others may look up what the request generates.
+// Open prepares t, which must hold no blocks, for a request. With caching, hashes must cover all tokens that the
+// request can reach. numPublicHashes counts the leading hashes that routers and cache tiers may learn of. sharesOutput
+// means that others may look up what the request generates.
 func (g *Groups) Open(t *Table, hashes []uint64, numPublicHashes, promptTokens int, sharesOutput bool) {
 	*t = Table{
 		hashes:          hashes,
@@ -170,7 +170,7 @@ func (r *tableRow) hasBlock(i int) bool {
 	return slices.ContainsFunc(r.heldRanges, func(s entryRange) bool { return s.lo <= i && i < s.hi })
 }
 
-// addRange appends the entries [lo, hi).
+// addRange records that entries [lo, hi) have blocks. They must come after all ranges held so far.
 func (r *tableRow) addRange(lo, hi int) {
 	switch last := len(r.heldRanges) - 1; {
 	case lo >= hi:
@@ -215,8 +215,9 @@ func (g *Groups) Held(t *Table) (n int) {
 	return n
 }
 
-// Spare returns the most blocks that a decoding request can give back, net, in later passes. It keeps at least one
-// state in each state group. A window keeps its lookback, the lag tokens that are in flight, and the new token.
+// Spare returns an upper bound on how far a decoding request's block count can fall in later passes. The request keeps
+// at least one state in each state group. A window keeps its lookback, the tokens in flight (whose number is lag), and
+// the new token.
 func (g *Groups) Spare(t *Table, lag int) (n int) {
 	for i := range g.specs {
 		switch spec := &g.specs[i]; {

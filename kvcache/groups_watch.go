@@ -18,8 +18,8 @@ type watchedBlock struct {
 	lo, hi int32
 }
 
-// News is a result of [Groups.Register]: hashes [Lo, Hi) are cached or, if Resumes is set, so are the
-// windows and states with which a request can go on after them.
+// News is one result of [Groups.Register]: the blocks for hashes [Lo, Hi) of the request are now cached. If Resumes is
+// set, it instead reports the windows and states with which a request can resume at Hi.
 type News struct {
 	Lo, Hi  int32
 	Resumes bool
@@ -35,7 +35,8 @@ func (g *Groups) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) {
 
 	hashesPerBlock := int32(g.specs[g.firstFullSpec].hashesPerBlock)
 	g.pool.Watch(func(groupHashes []uint64, lo, hi int32, step int) {
-		hashes := groupHashes[len(groupHashes):cap(groupHashes)] // Groups.groupHashes has put the public hashes in the spare capacity
+		// Groups.groupHashes has put the public hashes in the spare capacity.
+		hashes := groupHashes[len(groupHashes):cap(groupHashes)]
 		lo = lo * hashesPerBlock
 		hi = min(hi*hashesPerBlock, int32(len(hashes)))
 		if lo < hi {
@@ -68,8 +69,8 @@ func (g *Groups) noteBlocks(spec *groupSpec, t *Table, lo, hi int) {
 	}
 }
 
-// noteResumable notes that entry i of a window or state is cached as a set. resumes says that the entry is the last one
-// that a resume point needs, so that the point can be reported.
+// noteResumable notes that entry i of a window or state is cached as a set. endsPoint says that the entry is the last
+// one that a resume point needs, so that the point can be reported.
 func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, endsPoint bool) {
 	spec := &g.specs[specIndex]
 	w := &g.watcher
@@ -78,8 +79,7 @@ func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, endsPo
 	case specIndex != g.firstNonFullSpec || int(end) > t.numPublicHashes: // not reported
 	case g.firstFullSpec < 0: // this spec is the watched one
 		g.noteBlocks(spec, t, i, i+1)
-		w.blocksBySet = append(w.blocksBySet,
-			make([]watchedBlock, len(g.resumeCache.sets)-len(w.blocksBySet))...)
+		w.blocksBySet = append(w.blocksBySet, make([]watchedBlock, len(g.resumeCache.sets)-len(w.blocksBySet))...)
 		w.blocksBySet[set] = watchedBlock{t.hashes[:t.numPublicHashes], end - int32(spec.hashesPerBlock), end}
 	case endsPoint:
 		w.news = append(w.news, News{end - 1, end, true})

@@ -9,7 +9,7 @@ import (
 // instance that have onHost set. Exactly those are in lru, and usedBlocks counts their blocks and states.
 type hostCache struct {
 	lru        lruList
-	usedBlocks int64 // a store can hold more blocks of one token than 32 bits count
+	usedBlocks int64 // with one token per block, a store's count can overflow 32 bits
 	maxBlocks  int64
 }
 
@@ -97,8 +97,9 @@ func (d *Directory) copyToHost(instance, n int32, atMs float64) (copiedNode int3
 	return n
 }
 
-// Put is [Directory.Keep] for blocks that need not be on the device; those that are not get published. added counts the
-// blocks that were new to the host memory. again counts those among them that had been evicted, but were still listed.
+// Put is [Directory.Keep] for blocks that need not be on the device. It publishes the copied blocks that the device
+// lacks. added counts the blocks that were new to the host memory. readded counts the added blocks that were still
+// listed for the instance, for example after an eviction.
 func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs float64) (added, readded int32) {
 	for to > from {
 		nodes := d.coverRange(hashes, from, to, true)
@@ -151,7 +152,6 @@ func (d *Directory) touchPrefix(instance int32, hashes []uint64, n int32) {
 	}
 }
 
-// touchEntry marks an entry as most recently used.
 func (d *Directory) touchEntry(host *hostCache, e int32) {
 	d.removeFromLRU(&host.lru, e)
 	d.pushNewest(&host.lru, e)

@@ -9,8 +9,8 @@ import (
 // Pool is a fixed number of KV blocks, like vLLM's BlockPool. Each is free, active (referenced) or
 // evictable (unreferenced but still cached). Exported names call an evictable block idle.
 //
-// Cached content lies in a prefix [prefixTree]. A node is a run of blocks, and each of its entries is one physical copy
-// of that run.
+// Cached content lies in a [prefixTree]. A node is a run of blocks, and each of its entries is one physical copy of
+// that run.
 //
 // Eviction is lazy: allocation raises the active count at once, and the displaced runs are dropped at the next lookup.
 // Callers cannot observe the delay.
@@ -27,7 +27,7 @@ type Pool struct {
 	// With a watcher, each deferred eviction must be reported with the step, or forward pass, that caused it.
 	onEvict     func(hashes []uint64, lo, hi int32, step int)
 	step        int
-	allocations []allocation // those whose evictions are still deferred
+	allocations []allocation // allocations whose evictions are still deferred
 
 	evictResume func(entry, n int32) // drops blocks of windows or states; see [Groups]
 }
@@ -99,7 +99,7 @@ type Lease struct {
 
 	id               uint32
 	tip              int32 // node at which the registered path ends
-	registeredBlocks int32 // blocks
+	registeredBlocks int32
 }
 
 // Registered returns the number of leading blocks that are in the prefix cache.
@@ -257,8 +257,8 @@ func (p *Pool) Register(l *Lease, upTo int32) {
 	l.registeredBlocks = upTo
 }
 
-// Release frees the blocks of l, whose number is held, last block first. Blocks [0, full) stay until they are evicted.
-// Unregistered blocks among them occupy space but cannot be hit (vLLM BlockPool.free_blocks).
+// Release frees all heldBlocks blocks of l, last block first. Blocks [0, fullBlocks) and all registered blocks stay
+// until they are evicted. Unregistered blocks among them occupy space but cannot be hit (vLLM BlockPool.free_blocks).
 func (p *Pool) Release(l *Lease, heldBlocks, fullBlocks int32) {
 	if !p.caching {
 		p.active -= heldBlocks
@@ -375,15 +375,14 @@ func (p *Pool) removeCopy(n, c int32) {
 	}
 }
 
-// notifyEviction reports an eviction to the watcher.
 func (p *Pool) notifyEviction(n *node, lo, hi int32) {
 	if p.onEvict != nil {
 		p.onEvict(n.hashes, lo, hi, p.step)
 	}
 }
 
-// splitNode splits node n at block m, and returns the new node for the blocks before m. An evictable copy of those is
-// queued right after the rest, so that the end of a run is evicted before its beginning.
+// splitNode splits node n at block m, and returns the new node for the blocks before m. The earlier part of an
+// evictable copy is queued right after the later part, so that the end of a run is evicted before its beginning.
 func (p *Pool) splitNode(n, m int32) int32 {
 	return p.split(n, m, func(high, low int32) {
 		if p.entries[high].data.refs == 0 {
@@ -427,7 +426,6 @@ func (p *Pool) unmarkGrowing(l *Lease, n int32) {
 	}
 }
 
-// commonPrefixLen returns the length of the common prefix of a and b.
 func commonPrefixLen(a, b []uint64) int32 {
 	return int32(lists.CommonPrefixLen(a, b))
 }

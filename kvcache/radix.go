@@ -131,8 +131,8 @@ func (t *Radix) Peek(c *Content, limit int) int {
 	return end
 }
 
-// descend returns the length of the cached prefix and the node in which it ends. It starts at a node
-// of that prefix.
+// descend returns the node in which the cached prefix of c ends, and the length of that prefix, at most limit. It
+// starts at the given node, which must lie on the prefix.
 func (t *Radix) descend(node *Prefix, c *Content, limit int) (*Prefix, int) {
 	for {
 		next, end := t.matchChild(node, c, limit)
@@ -348,7 +348,7 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 // countInsert counts a hit, for LFU and SLRU, on the nodes that c has added to its path since its last insert.
 func (c *Claim) countInsert() {
 	c.tip.priority = max(c.tip.priority, c.Priority)
-	if c.insertedTokens == 0 { // the first insert covers the whole path, which one note at its end records
+	if c.insertedTokens == 0 { // the first insert covers the whole path, which pathHits records at its last node
 		c.tip.pathHits++
 	} else {
 		for n := c.tip; n.to > c.insertedTokens; n = n.parent {
@@ -387,8 +387,7 @@ func (t *Radix) matchChild(parent *Prefix, c *Content, limit int) (next *Prefix,
 	if next == nil {
 		return nil, parent.to
 	}
-	return next, t.Down(c.Mismatch(
-		&next.content.Runs, parent.to+t.pageSize, min(next.to, limit)))
+	return next, t.Down(c.Mismatch(&next.content.Runs, parent.to+t.pageSize, min(next.to, limit)))
 }
 
 // childKey returns the key in children of the node with which c would go on after parent.
@@ -433,7 +432,7 @@ func (t *Radix) split(n *Prefix, position int) *Prefix {
 	return upper
 }
 
-// addNode stores a node under its key.
+// addNode stores a copy of node under its key, and gives it a fresh salt. It reuses a removed node if there is one.
 func (t *Radix) addNode(node Prefix) *Prefix {
 	n := t.freeNodes
 	if n == nil {

@@ -2,14 +2,14 @@ package kvcache
 
 import "slices"
 
-// nodeChain is a downward path in a [Radix]: each of its nodes is a child of the one before. Every node lies on exactly
-// one chain. A long session adds a node with each turn, and all of them lengthen the same chain. So finding or locking
-// its prefix takes one step per chain instead of one per node.
+// nodeChain is a downward path in a [Radix]: each of its nodes is a child of the one before. Every node except the root
+// lies on exactly one chain. A long session adds a node with each turn, and all of them lengthen the same chain. So
+// finding or locking its prefix takes one step per chain instead of one per node.
 type nodeChain struct {
 	parent *Prefix // parent of its first node
 	tail   *Prefix
-	// locks are the positions at which locks end, ascending. A lock is that of a claim, or of a chain that branches
-	// off.
+	// locks are the positions at which locks end, ascending. A lock belongs to a claim, or to a locked chain that
+	// branches off this one.
 	locks []lockEnd
 }
 
@@ -84,7 +84,7 @@ func (t *Radix) lockedAbove(n *Prefix) int {
 const maxDisplaced = 4
 
 // joinChain puts a new leaf on the chain of its parent if at most maxDisplaced nodes follow the parent there, all
-// unlocked. Those move to a chain of their own. Otherwise the leaf starts a new chain.
+// unlocked. Those nodes move to a chain of their own. Otherwise the leaf starts a new chain.
 func (t *Radix) joinChain(leaf *Prefix) {
 	parent := leaf.parent
 	chain := leaf.parent.chain
@@ -108,7 +108,7 @@ func (t *Radix) joinChain(leaf *Prefix) {
 	chain.tail = leaf
 }
 
-// newChain makes a new chain of the nodes between parent and tail, which are unlocked.
+// newChain makes a new chain of the nodes below parent, down to and including tail. They must be unlocked.
 func (t *Radix) newChain(parent, tail *Prefix) {
 	var chain *nodeChain
 	if n := len(t.freeChains); n > 0 {

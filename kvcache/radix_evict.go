@@ -12,13 +12,14 @@ const (
 )
 
 // accessStats decides a node's place in the eviction order, which matters only once the node is a leaf. So a use of a
-// whole path is noted only at the path's last node. When a leaf is evicted, its parent inherits those notes.
+// whole path is recorded only at the path's last node. When a leaf is evicted, its parent inherits the fields that
+// cover the path.
 type accessStats struct {
 	lastUse, hits                   int // of this node alone; lastUse is on the tree's clock
 	pathLastUse, pathHits, priority int // these cover this node and its ancestors
 }
 
-// inherit takes over what an evicted child has noted for its whole path.
+// inherit takes over what an evicted child has recorded for its whole path.
 func (s *accessStats) inherit(child *accessStats) {
 	s.lastUse = max(s.lastUse, child.pathLastUse)
 	s.pathLastUse = max(s.pathLastUse, child.pathLastUse)

@@ -4,8 +4,8 @@ package kvcache
 // the Mamba state at its end. A claim owns its windows and states privately until an insert hands them to the nodes. To
 // retire windows is to free those that have slid out of a request's reach.
 
-// AddWindows gives an empty tree a [Side] pool of the given size for layers that look back over
-// window tokens. Every new page then takes a page of that pool too.
+// AddWindows gives an empty tree a [Side] pool of poolTokens tokens, for layers with a sliding window of windowTokens
+// tokens. Every new page then takes a page of that pool too.
 func (t *Radix) AddWindows(windowTokens, poolTokens int) {
 	poolTokens = t.Down(poolTokens)
 	t.sidePool = &Side{windowTokens: windowTokens, size: poolTokens, free: poolTokens}
@@ -32,7 +32,8 @@ func (t *Radix) missingWindows(c *Claim, tokens int) int {
 	return max(0, t.Up(tokens)-max(c.heldTokens, c.side.retiredTokens))
 }
 
-// HoldStates lets c own n states, if eviction can free those that it lacks.
+// HoldStates sets the number of states that c owns to n, and evicts to make room. It returns false if eviction cannot
+// free enough.
 func (t *Radix) HoldStates(c *Claim, n int) bool {
 	missing := n - c.side.numStates
 	if !t.makeSideRoom(missing) {
@@ -43,9 +44,9 @@ func (t *Radix) HoldStates(c *Claim, n int) bool {
 	return true
 }
 
-// insertSideData gives the nodes of an insert their data in the [Side] pool. The insert has extended the path of c
-// beyond position shared, and its first new page is at firstNew. With windows, each node takes over the claim's window
-// tokens. With states, the last node takes one of the claim's states. A node that already has its side data keeps it.
+// insertSideData gives the nodes of an insert their data in the [Side] pool. The path of c ended at oldEnd before the
+// insert, and the first new page is at firstNew. With windows, each node takes over the claim's window tokens. With
+// states, the last node takes one of the claim's states. A node that already has its side data keeps it.
 func (t *Radix) insertSideData(c *Claim, oldEnd, firstNew int) {
 	switch tip := c.tip; {
 	case t.hasWindows:

@@ -12,7 +12,7 @@ type Side struct {
 // sideData is what a node has in the [Side] pool.
 type sideData struct {
 	lastUse        int   // on the tree's clock
-	locks, heapPos int32 // heapPos: 1-based; 0: absent
+	locks, heapPos int32 // heapPos is the 1-based position in Side.unlockedNodes, or 0 if absent
 	isPresent      bool  // the node has its window tokens, or the state at its end
 }
 
@@ -45,7 +45,7 @@ func (s *Side) Owned(c *Claim) int {
 	return max(0, c.heldTokens-max(c.Shared(), c.side.retiredTokens))
 }
 
-// dataSize returns the size of a node's side data.
+// dataSize returns the size of a node's side data, in window tokens or states.
 func (s *Side) dataSize(n *Prefix) int {
 	if s.windowTokens == 0 {
 		return 1
@@ -92,7 +92,8 @@ func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
 	return n, end
 }
 
-// touchSideData marks as used the state of tip, or the window and one more page before it.
+// touchSideData marks side data as used: the state of tip, or the window that ends at tip plus one page before that
+// window.
 func (t *Radix) touchSideData(tip *Prefix) {
 	s := t.sidePool
 	from := tip.to - 1
@@ -114,8 +115,7 @@ func (t *Radix) lockSideData(c *Claim, tip *Prefix) {
 
 	c.side.anchor = tip
 	c.side.lockedFrom = tip.to
-	for n := tip; n != &t.root &&
-		n.to > tip.to-t.sidePool.lookbackTokens(); n = n.parent {
+	for n := tip; n != &t.root && n.to > tip.to-t.sidePool.lookbackTokens(); n = n.parent {
 		t.sidePool.addLock(n, 1)
 		c.side.lockedFrom = n.from
 	}
@@ -138,7 +138,7 @@ func (s *Side) allocateData(n *Prefix, now int) {
 	s.updateData(n, true, n.side.locks)
 }
 
-// freeData frees the side data of an unlocked node, if it has one.
+// freeData frees the side data of an unlocked node, if it has any.
 func (s *Side) freeData(n *Prefix) {
 	if n.side.isPresent {
 		s.free += s.dataSize(n)
@@ -169,7 +169,8 @@ func (s *Side) splitData(upper *Prefix) {
 	s.unlockedNodes.update(upper)
 }
 
-// makeSideRoom evicts the least recently used side data until n window tokens or states are free.
+// makeSideRoom evicts the least recently used side data until n window tokens or states are free. It returns false if
+// the evictable data runs out first.
 func (t *Radix) makeSideRoom(n int) bool {
 	s := t.sidePool
 	for s.free < n && s.evictable > 0 {

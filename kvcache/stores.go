@@ -29,7 +29,8 @@ func (s *Stores) Pack() {
 	s.dir.trimsHashes = false
 }
 
-// Enlarge makes a store hold at least the given number of blocks. It adds the stores up to that one.
+// Enlarge raises a store's capacity to at least the given number of blocks. It creates any missing stores up to that
+// index.
 func (s *Stores) Enlarge(store int32, blocks int64) {
 	s.dir.Grow(int(store)+1-len(s.dir.hosts), 0)
 	host := &s.dir.hosts[store]
@@ -42,7 +43,7 @@ func (s *Stores) Blocks(store int32) (used, size int64) {
 }
 
 // Write adds blocks [from, to) of hashes to a store, or marks them as used. added counts the blocks that were not
-// there, and again counts those among them that the store had evicted before.
+// there, and readded counts the added blocks that the store had evicted before.
 func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, readded int32) {
 	d := s.dir
 	before := d.hosts[store].usedBlocks
@@ -50,7 +51,8 @@ func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, rea
 	s.storedBlocks += d.hosts[store].usedBlocks - before
 	s.listedBlocks += int64(added - readded)
 
-	// Packed hashes cannot be trimmed. Point the path at these, so that the arrays of earlier turns can be collected.
+	// Packed hashes cannot be trimmed. Point the path's nodes at the new hashes, so that the arrays of earlier turns
+	// can be garbage collected.
 	if d.packed {
 		var stack [16]nodeRange
 		for _, part := range d.matchRanges(stack[:0], hashes, 0, to) {
@@ -64,7 +66,8 @@ func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, rea
 	return added, readded
 }
 
-// Fill adds those of the first n blocks of hashes that a store lacks, and renews none. It returns their number.
+// Fill adds the missing blocks among the first n of hashes to a store, and returns how many it added. Unlike
+// [Stores.Write], it does not mark the existing blocks as used.
 func (s *Stores) Fill(store int32, hashes []uint64, n int32) (added int32) {
 	var stack [16]nodeRange
 	finder := Finder{Instance: store, Host: true}
@@ -110,7 +113,8 @@ func (s *Stores) forgetEvicted() {
 	s.listedBlocks = s.storedBlocks
 }
 
-// Resume is [Directory.Resume] for a store. It returns the blocks of room that the windows and states took.
+// Resume is [Directory.Resume] for a store. It returns the number of blocks that it allocated for the windows and
+// states.
 func (s *Stores) Resume(store int32, hashes []uint64, prefixBlocks, stateBlocks int32) (added int32) {
 	before := s.dir.hosts[store].usedBlocks
 	added = s.dir.addResumePoint(store, hashes, prefixBlocks, stateBlocks, 0)

@@ -29,8 +29,8 @@ const (
 	noIndex  int32 = -1 // no node, no entry
 )
 
-// node is a run of blocks [lo, hi) of a chain of content, hashes[lo:hi]. Its ancestors are blocks
-// [0, lo). Children and leases attach at its end.
+// node is the blocks [lo, hi) of a sequence. Their hashes are hashes[lo:hi], unless the tree packs or trims hashes. Its
+// ancestors are blocks [0, lo). Children and leases attach at its end.
 type node struct {
 	hashes           []uint64
 	firstHash        uint64 // content hash of block lo
@@ -44,7 +44,7 @@ type node struct {
 func (n *node) len() int32 { return n.hi - n.lo }
 
 // entry holds data about all blocks of a node. A node's entries keep their insertion order. An
-// entry may also be in a [lruList].
+// entry may also be in an [lruList].
 type entry[E any] struct {
 	node         int32
 	next         int32 // next entry of the node
@@ -71,8 +71,8 @@ func (t *prefixTree[E]) hashAt(hashes []uint64, block int32) uint64 {
 	return hashes[block]
 }
 
-// matchChild returns the child of parent with which hashes go on, or 0, and the end of their common blocks, at
-// most limit.
+// matchChild returns the child of parent that matches the next block of hashes, or 0 if there is none. end is where the
+// match ends, at most limit.
 func (t *prefixTree[E]) matchChild(parent int32, hashes []uint64, limit int32) (child, end int32) {
 	start := t.nodes[parent].hi
 	child = t.findChild(parent, t.hashAt(hashes, start))
@@ -259,7 +259,6 @@ func (l *lruList) init() {
 	l.newest = noIndex
 }
 
-// pushNewest appends an entry as the most recently used.
 func (t *prefixTree[E]) pushNewest(l *lruList, e int32) {
 	t.entries[e].older = l.newest
 	t.entries[e].newer = noIndex
@@ -271,7 +270,6 @@ func (t *prefixTree[E]) pushNewest(l *lruList, e int32) {
 	l.newest = e
 }
 
-// pushOldest inserts an entry as the least recently used.
 func (t *prefixTree[E]) pushOldest(l *lruList, e int32) {
 	if l.oldest == noIndex {
 		t.pushNewest(l, e)
@@ -283,7 +281,7 @@ func (t *prefixTree[E]) pushOldest(l *lruList, e int32) {
 	l.oldest = e
 }
 
-// pushAfter inserts entry e directly after prev.
+// pushAfter inserts entry e as the next newer one after prev.
 func (t *prefixTree[E]) pushAfter(l *lruList, prev, e int32) {
 	next := t.entries[prev].newer
 	t.entries[e].older = prev
@@ -296,7 +294,6 @@ func (t *prefixTree[E]) pushAfter(l *lruList, prev, e int32) {
 	}
 }
 
-// removeFromLRU removes an entry from the list.
 func (t *prefixTree[E]) removeFromLRU(l *lruList, e int32) {
 	older := t.entries[e].older
 	newer := t.entries[e].newer

@@ -76,7 +76,6 @@ func (t *prefixTree[E]) removeChild(n int32) {
 	t.childIndex.usedSlots--
 }
 
-// slotOf returns the slot of node n.
 func (t *prefixTree[E]) slotOf(n int32) uint32 {
 	nd := &t.nodes[n]
 	mask := uint32(len(t.childIndex.slots) - 1)

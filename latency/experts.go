@@ -55,8 +55,8 @@ func (e *Experts) Validate() error {
 	}
 
 	var problems setting.Problems
-	problems.Check(e.Listed() ||
-		slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
+	problems.Check(
+		e.Listed() || slices.Contains([]string{"", "linear", "round_robin", "hot", "balanced"}, e.Placement),
 		"placement", e.Placement, "linear, round_robin, hot, balanced or a .json file")
 	placement := usererr.Sibling("placement")
 
@@ -75,7 +75,6 @@ func (e *Experts) Validate() error {
 	}
 
 	problems.Check(e.HostGBps == 0 || (e.HostGBps >= 1e-3 && isFiniteNonNegative(e.HostGBps)),
-		"host_gbps", e.HostGBps,
-		"finite and at least 0.001 GB/s")
+		"host_gbps", e.HostGBps, "finite and at least 0.001 GB/s")
 	return problems.Err()
 }

@@ -33,8 +33,8 @@ func validateFixedMs(problems *setting.Problems, key string, ms *float64) {
 	problems.Check(isTime(*ms), key, *ms, wantTime)
 }
 
-// Fixed charges the same for every pass: PrefillMs if there
-// are new prompt tokens, plus DecodeMs if there are decodes.
+// Fixed predicts constant times, whatever the batch size: PrefillMs if a pass has new prompt tokens, plus DecodeMs if
+// it has decodes.
 //
 //	Fixed{PrefillMs: 7, DecodeMs: 3}
 //	  2 prompts of 64 tokens             7 ms

@@ -12,7 +12,7 @@ type Front struct {
 	IDMs float64 `json:"-"`
 }
 
-// For returns the front end of a prompt that is sent as token ids, or else as text.
+// For returns the front end for a prompt. If ids is set, the prompt is sent as token ids rather than as text.
 func (f *Front) For(ids bool) *Front {
 	if !ids || f.IDMs == 0 {
 		return f
@@ -25,7 +25,8 @@ func (f *Front) For(ids bool) *Front {
 func (f *Front) At(n, promptTokens int32) float64 {
 	ms := f.Ms + float64(f.TokenMs*float64(promptTokens))
 	if len(f.Spread) > 0 {
-		// The constant is 2^32 over the golden ratio. The shift maps the 32-bit product to an index of Spread.
+		// The constant is 2^32 divided by the golden ratio. Multiplying by the length and shifting maps the 32-bit hash
+		// to an index of Spread.
 		ms += f.Spread[uint64(uint32(n+1)*0x9e3779b9)*uint64(len(f.Spread))>>32]
 	}
 	return max(ms, 0)

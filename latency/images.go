@@ -2,25 +2,28 @@ package latency
 
 import "math"
 
-// Images prices what the images of prompts cost an instance besides their tokens (docs/design/latency.md, "Images").
+// Images predicts the time that an instance spends on the images in prompts, besides prefilling their tokens
+// (docs/design/latency.md, "Images").
 type Images struct {
-	// Host times for a token of an image: in a queue before the engine, and on the scheduler's thread.
+	// Host times per image token. QueueMs is spent in a queue before the engine, and UnpackMs on the scheduler's
+	// thread.
 	QueueMs, UnpackMs float64
-	Queues            int // of an instance; each rank has one of them
+	Queues            int // per instance; each rank uses one queue
 
-	// The encoder's time on one GPU for a token, and for each token of that token's image.
+	// The encoder's time on one GPU is TokenMs per token, plus PairMs per (query, key) pair within an image.
 	TokenMs, PairMs float64
-	SendMs          float64 // of a token, between the GPUs of a sharded encoder
+	SendMs          float64 // per token, between the GPUs of a sharded encoder
 	LaunchMs        float64 // the minimum time of a run of the encoder
 	GPUs            int
-	WholeImages     bool // each GPU has the whole encoder, and they divide the images
+	WholeImages     bool // each GPU has the whole encoder, and encodes some of the images
 
-	// Size is the tokens of an image for calls that do not state them, or 0. Largest is about the most that one has.
+	// Size is the number of tokens per image for calls that do not give it, or 0 if unknown. Largest is roughly the
+	// maximum number of tokens per image.
 	Size, Largest int32
 }
 
-// Complete returns a prompt's number of images and their tokens. If one of the two is 0, it is derived from the other.
-// Without a Size, tokens stay unknown, and images are as few as possible.
+// Complete returns a prompt's numbers of images and of image tokens. If one of the two is 0, it is derived from the
+// other. If Size is 0, an unknown token count stays 0, and an unknown image count is the smallest possible.
 func (m *Images) Complete(images, tokens, promptTokens int32) (int32, int32) {
 	switch {
 	case tokens == 0:
@@ -55,8 +58,9 @@ func (m *Images) PassMs(p *Pass) float64 {
 	return unpackMs + max(busyMs, m.LaunchMs*min(1, images))
 }
 
-// AddImages adds the images in a prefill chunk of n new tokens at position before. A prompt's images are equally
-// large and count as its last tokens, so a prefix hit spares the oldest first.
+// AddImages adds the images in a prefill chunk of n new tokens; before is the number of tokens that precede the chunk.
+// A prompt's images are assumed to be equally large and to be its last tokens, so a prefix hit covers the oldest images
+// first.
 func (p *Pass) AddImages(n, before int64, images, imageTokens, promptTokens int32) {
 	end := int64(promptTokens)
 	if newImageTokens := min(before+n, end) - max(before, end-int64(imageTokens)); newImageTokens > 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Prices are rounded like AISimulate's duration type (docs/design/latency.md 5), which holds whole
+// Times are rounded like AISimulate's duration type (docs/design/latency.md 5), which holds whole
 // seconds and nanoseconds. It rounds the exact value of a float64 in seconds to the nearest
 // nanosecond, ties to even. This file reproduces those operations; decimal rounding would differ.
 
@@ -38,8 +38,8 @@ func roundToNanos(x float64) float64 {
 	return whole + nanos/1e9
 }
 
-// breakTie rounds fraction·1e9 by its exact value when the rounded product y ends in .5. It returns
-// even if the exact value is also a tie.
+// breakTie rounds fraction·1e9 by its exact value when the rounded product y ends in .5. The argument even is y rounded
+// to an even integer, and is the result if the exact value is also a tie.
 func breakTie(fraction, y, even float64) float64 {
 	switch rest := math.FMA(fraction, 1e9, -y); {
 	case rest > 0:
@@ -50,7 +50,7 @@ func breakTie(fraction, y, even float64) float64 {
 	return even
 }
 
-// roundChecked is roundToNanos for any x ≥ 0.
+// roundChecked is roundToNanos for any x ≥ 0. It fails if x reaches maxSeconds.
 func roundChecked(x float64) (float64, error) {
 	switch {
 	case x < fractionalLimit:
@@ -61,7 +61,7 @@ func roundChecked(x float64) (float64, error) {
 	return 0, fmt.Errorf("%v s is longer than a duration can be", x)
 }
 
-// divideAndRound divides a raw price in ms by ratio, unless ratio is 0, and rounds to whole nanoseconds
+// divideAndRound divides a raw time in ms by ratio, unless ratio is 0, and rounds to whole nanoseconds
 // before and after. The clock advances by the result.
 func divideAndRound(ms, ratio float64) (float64, error) {
 	if ms == 0 { // most passes have no prefill time, or no decode time
@@ -95,7 +95,8 @@ func divideAndRound(ms, ratio float64) (float64, error) {
 	return float64(seconds * 1000), nil
 }
 
-// roundSubsecond is a faster [roundToNanos]. It returns false unless x lies between 0 and 1 s and is no tie.
+// roundSubsecond is a faster [roundToNanos]. It returns false if x is not strictly between 0 and 1 s, or lies halfway
+// between two nanoseconds.
 func roundSubsecond(x float64) (float64, bool) {
 	y := float64(x * 1e9)
 	nanos := y + roundingOffset - roundingOffset

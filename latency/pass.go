@@ -29,10 +29,11 @@ type Pass struct {
 	Padded int64
 	// PrefillDeepest is the longest context of any prefill token, or 0 if unknown.
 	PrefillDeepest int64
-	// Sums for images ([Pass.AddImages]): their new tokens, these times the tokens of their image, and all tokens of
-	// the images that the scheduler unpacks for this pass. Models ignore them; [Images] prices them.
+	// Sums for images ([Pass.AddImages]). ImageNew counts the new image tokens, and ImagePairs weights each such token
+	// by the token count of its image. ImageUnpacked counts all tokens of the images that the scheduler unpacks for
+	// this pass. A [Model] ignores these sums; [Images.PassMs] converts them to time.
 	ImageNew, ImagePairs, ImageUnpacked int64 `json:",omitempty"`
-	// Routed has the recorded expert ids of the pass; nil: unknown.
+	// Routed has the recorded expert ids of the pass, or is nil if they are unknown.
 	Routed *Routed `json:"-"`
 }
 
@@ -48,7 +49,7 @@ func (p *Pass) Logits() int64 {
 	return p.Sampled
 }
 
-// AddPrefill adds a prefill chunk of n new tokens at position before.
+// AddPrefill adds a prefill chunk of n new tokens; before is the number of tokens that precede the chunk.
 func (p *Pass) AddPrefill(n, before int64) {
 	p.PrefillSeqs++
 	p.PrefillNew += n
@@ -63,7 +64,7 @@ func (p *Pass) AddPrefill(n, before int64) {
 	}
 }
 
-// causalPairs counts the causal (query, key) pairs of n new tokens at position before.
+// causalPairs counts the causal (query, key) pairs of n new tokens that begin at position start.
 func causalPairs(n, start int64) int64 { return n*start + n*(n+1)/2 }
 
 // meanNewTokens returns the mean new tokens per prefill chunk as AISimulate 0.13 computes it: mean end
@@ -75,8 +76,7 @@ func (p *Pass) meanNewTokens() int64 {
 	return max((p.PrefillBefore+p.PrefillNew)/p.PrefillSeqs-p.PrefillBefore/p.PrefillSeqs, 0)
 }
 
-// AddDecode adds a decode chunk of one token that attends to context tokens,
-// itself included.
+// AddDecode adds a decode chunk of one token. context is the number of tokens that it attends to, itself included.
 func (p *Pass) AddDecode(context int64) {
 	p.DecodeSeqs++
 	p.DecodeNew++
@@ -90,8 +90,8 @@ func (p *Pass) AddDecode(context int64) {
 	}
 }
 
-// AddVerify adds a decode chunk of one token and n-1 drafts. Its last token attends to context
-// tokens. The chunk reads its context once.
+// AddVerify adds a decode chunk of one token and n-1 drafts. context is the number of tokens that the last of these
+// attends to. The chunk reads its context once.
 func (p *Pass) AddVerify(n, context int64) {
 	p.AddDecode(context)
 	p.DecodeNew += n - 1
@@ -124,19 +124,19 @@ const (
 	Rows               // every chunk, which rules out advancing passes in bulk
 )
 
-// Model prices passes. Implementations are pure and safe for concurrent use.
+// Model predicts the time of passes. Implementations are pure and safe for concurrent use.
 type Model interface {
 	// Name describes the model and its parameters for reports.
 	Name() string
 	Needs() Detail
-	// Cost prices one pass. The parts are finite and not negative.
+	// Cost returns the time of one pass. The parts are finite and not negative.
 	Cost(p *Pass) (Duration, error)
-	// Decodes prices len(dst) consecutive decode-only passes over the same requests. dst[i] is
-	// bit-identical to the DecodeMs that Cost returns for first after [Pass.Advance](i).
+	// Decodes stores the times of len(dst) consecutive decode-only passes over the same requests. dst[i] is
+	// bit-identical to the DecodeMs that Cost returns for *first after [Pass.Advance](i).
 	Decodes(first *Pass, dst []float64) error
 }
 
-// Windowed is implemented by models that price sliding-window attention. Given the window size, an
+// Windowed is implemented by models that account for sliding-window attention. Given the window size, an
 // engine maintains the window sums in [Pass].
 type Windowed interface {
 	// Window returns the window size in tokens, or 0 if all layers use full attention.

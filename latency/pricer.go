@@ -1,20 +1,20 @@
 package latency
 
-// Pricer prices the successive steps of one instance. It may remember what they have in common, and is
+// Pricer predicts the times of the successive steps of one instance. It may cache what the steps have in common, and is
 // not safe for concurrent use.
 type Pricer interface {
 	// Step returns what the function [Step] does. It also stores in alone[i] what [Model.Cost] returns
 	// for ranks[i] without padding, or 0 if that rank is idle.
 	Step(ranks []Pass, alone []Duration) (Duration, error)
-	// Least returns a lower bound on the price of any step with the chunks, new tokens and padding of
+	// Least returns a lower bound on the time of any step with the chunks, new tokens and padding of
 	// ranks, whatever its contexts are. The ranks must only decode.
 	Least(ranks []Pass) Duration
 }
 
 // PricerMaker is a model with a [Pricer] of its own.
 type PricerMaker interface {
-	// PricerFor returns nil unless m is the receiver. A model that embeds another one to change its
-	// prices thus does not inherit its Pricer.
+	// PricerFor should return nil unless m is the receiver. A model that embeds another model to change the predicted
+	// times then does not inherit the embedded model's Pricer.
 	PricerFor(m Model) Pricer
 }
 
@@ -34,7 +34,7 @@ func customPricer(m Model) Pricer {
 	return nil
 }
 
-// plainPricer asks a model for every price.
+// plainPricer calls its model for every step, and caches nothing.
 type plainPricer struct {
 	model    Model
 	unpadded Pass
@@ -65,7 +65,7 @@ func (p *plainPricer) Step(ranks []Pass, alone []Duration) (longest Duration, er
 	return longest, nil
 }
 
-// scaledPricer applies speed-ups to the prices of a [Grouped] model's own Pricer.
+// scaledPricer applies speed-ups to the times of a [Grouped] model's own Pricer.
 type scaledPricer struct {
 	model *scaledModel
 	raw   Pricer
@@ -98,7 +98,7 @@ func (p *scaledPricer) Step(ranks []Pass, alone []Duration) (Duration, error) {
 	return p.model.scaleAndRound(d, &ranks[0])
 }
 
-// Least stays a lower bound after scaling, because dividing and rounding never reverse the order of two prices.
+// Least stays a lower bound after scaling, because dividing and rounding never reverse the order of two times.
 func (p *scaledPricer) Least(ranks []Pass) Duration {
 	d, err := p.model.scaleAndRound(p.raw.Least(ranks), &ranks[0])
 	if err != nil { // the step itself will fail

@@ -2,7 +2,7 @@ package latency
 
 import "github.com/reprise-sim/reprise/internal/base/lists"
 
-// Provenance is the origin of a price or part of a price.
+// Provenance is the origin of a predicted time, or of a part of one.
 type Provenance uint8
 
 const (
@@ -44,7 +44,7 @@ func (s *Shares) Add(o *Shares, n float64) {
 	}
 }
 
-// Fractions returns the non-zero shares by name, normalised to sum to 1, or nil if all are zero.
+// Fractions returns the fraction of the total time by provenance name, omitting zeros. It is nil if all times are zero.
 func (s *Shares) Fractions() map[string]float64 {
 	sum := lists.Sum(s[:])
 	var fractions map[string]float64
@@ -59,9 +59,11 @@ func (s *Shares) Fractions() map[string]float64 {
 	return fractions
 }
 
-// Sourced is implemented by models that track the provenance of prices. A run reports the shares.
+// Sourced is implemented by models that track the provenance of their times. A run reports the fraction of each
+// provenance.
 type Sourced interface {
-	// Shares splits the price of a pass. A model whose prices all have one origin may give that any weight.
+	// Shares splits the time of a pass by provenance. A model whose times all have the same provenance may return any
+	// positive value for it.
 	Shares(p *Pass) Shares
 }
 

@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Scale wraps m to divide prefill prices by speedup and decode prices by speedup × decodeSpeedup,
+// Scale wraps m to divide prefill times by speedup and decode times by speedup × decodeSpeedup,
 // and to round them to whole nanoseconds (docs/design/latency.md 5). A divisor of 0 is ignored.
 //
-// m need not round its prices. A negative prefill price counts as 0. A negative decode price or a
-// non-finite price is an error.
+// m need not round its times. A negative prefill time counts as 0. A negative decode time or a non-finite time is an
+// error.
 func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	s := &scaledModel{raw: m, prefillSpeedup: speedup, decodeSpeedup: speedup * decodeSpeedup}
 	if !isFiniteNonNegative(s.prefillSpeedup) ||
@@ -28,7 +28,7 @@ func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	return s, nil
 }
 
-// scaledModel is a model with speed-ups.
+// scaledModel is the wrapper that [Scale] returns.
 type scaledModel struct {
 	raw                           Model
 	name                          string
@@ -71,7 +71,7 @@ func (s *scaledModel) StepDecodes(first []Pass, dst []float64) error {
 	return s.scaleDecodes(&first[0], dst)
 }
 
-// scaleAndRound applies the speed-ups to the raw price of p and rounds it.
+// scaleAndRound applies the speed-ups to d and rounds the result. The pass p is used only in error messages.
 func (s *scaledModel) scaleAndRound(d Duration, p *Pass) (_ Duration, err error) {
 	// A decode-only pass without a speed-up has a fast path.
 	if d.PrefillMs == 0 && s.decodeSpeedup == 1 {
@@ -104,7 +104,7 @@ func (s *scaledModel) Decodes(first *Pass, dst []float64) error {
 
 func (s *scaledModel) scaleDecodes(first *Pass, dst []float64) error {
 	if i, err := divideAndRoundAll(dst, s.decodeSpeedup); err != nil {
-		// Give the error message the context of the step that failed.
+		// The error message shows the pass, so advance its DecodeContext to the step that failed.
 		p := *first
 		p.DecodeContext += int64(i) * p.DecodeNew
 		return s.wrapError("decode", &p, err)

@@ -85,37 +85,22 @@ func (s Settings) Validate() error {
 		problems.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "from 0 to 1,000,000 ms")
 	}
 
-	problems.Check(
-		slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache),
-		"mamba_ssm_cache_dtype",
-		s.StateCache,
-		"float32, float16 or bfloat16",
-	)
-	problems.Check(
-		slices.Contains([]string{"", "weights", "data"}, s.EncoderMode),
-		"mm_encoder_tp_mode",
-		s.EncoderMode,
-		"weights or data",
-	)
-	problems.Check(
-		slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport),
-		"mm_feature_transport",
-		s.FeatureTransport,
-		"cpu, cuda_ipc or cuda_vmm",
-	)
+	problems.Check(slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache),
+		"mamba_ssm_cache_dtype", s.StateCache, "float32, float16 or bfloat16")
+	problems.Check(slices.Contains([]string{"", "weights", "data"}, s.EncoderMode),
+		"mm_encoder_tp_mode", s.EncoderMode, "weights or data")
+	problems.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport),
+		"mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
 
 	// Two valid speed-ups can still have a product that is out of range.
 	if product := s.Speedup * s.DecodeSpeedup; !isSpeedup(product) && problems.Err() == nil {
 		subject := usererr.Words("the product of %s and %s", usererr.This, usererr.Sibling("speedup"))
-		problems.Add(invalid.Setting(
-			"decode_speedup",
-			s.DecodeSpeedup,
-			usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup),
-		))
+		problems.Add(invalid.Setting("decode_speedup", s.DecodeSpeedup,
+			usererr.Invalid(subject, usererr.Words("%.6g", product), wantSpeedup)))
 	}
 
-	problems.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions,
-		"from 0 to 2,147,483,647 tokens")
+	problems.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32,
+		"max_position_embeddings", s.Positions, "from 0 to 2,147,483,647 tokens")
 	problems.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "at least 0")
 
 	kind, known := kindsByName[s.Model]
@@ -198,8 +183,8 @@ const wantFiniteNonNegative = "finite and at least 0"
 
 func isFiniteNonNegative(v float64) bool { return v >= 0 && v <= math.MaxFloat64 }
 
-// Times and speed-ups are bounded so that no price leaves the range of a duration (2^64
-// s, nanos.go): the longest time over the smallest speed-up is 1e18 s.
+// Times and speed-ups are bounded so that every prediction fits in a duration (2^64 s, see nanos.go): the longest time
+// divided by the smallest speed-up is 1e18 s.
 const (
 	maxTime    = 1e15 // ms or µs
 	minSpeedup = 1e-6
@@ -217,15 +202,15 @@ type Deployment struct {
 	Backend        string // serving engine, such as vllm
 	TensorParallel int    // GPUs per rank
 	DataParallel   int    // attention data-parallel ranks
-	Rules          string `json:",omitempty"` // rule set of the engine, such as vllm-0.35; "": the newest
+	Rules          string `json:",omitempty"` // rule set of the engine, such as vllm-0.35; "" means the newest
 	Draft          Draft  `json:",omitzero"`
 	Serial         bool   `json:",omitempty"` // the scheduler does not overlap with passes
 	Unchunked      bool   `json:",omitempty"` // SGLang's chunked_prefill_size is -1
-	// DecodeContextParallel GPUs of a rank divide the cached tokens among them; 0 means 1.
+	// DecodeContextParallel is the number of GPUs of a rank among which the cached tokens are divided; 0 means 1.
 	DecodeContextParallel int `json:",omitempty"`
-	// Version is that of the server, such as 0.19.1, or "" for that of the rules. Only the memory depends on it.
+	// Version is the server's version, such as 0.19.1, or "" for the version of Rules. Only the memory depends on it.
 	Version string `json:"-"`
-	// Unpadded means that no batch is padded to the size of a CUDA graph, as by the default of trtllm-serve.
+	// Unpadded means that no batch is padded to the size of a CUDA graph, which is the default of trtllm-serve.
 	Unpadded bool `json:",omitempty"`
 }
 

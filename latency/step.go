@@ -2,10 +2,10 @@ package latency
 
 import "sync"
 
-// Grouped is a model that prices one step of attention data-parallel ranks as a whole,
+// Grouped is a model that predicts one step of attention data-parallel ranks as a whole,
 // because the ranks share their expert layers.
 type Grouped interface {
-	// Step prices the passes that all ranks, idle ones included, run together.
+	// Step returns the time of the passes that all ranks, idle ones included, run together.
 	Step(ranks []Pass) (Duration, error)
 }
 
@@ -14,8 +14,8 @@ type GroupedDecodes interface {
 	StepDecodes(first []Pass, dst []float64) error
 }
 
-// Step prices one data-parallel step under any model. Unless the model is [Grouped], the step takes
-// as long as its slowest rank. The first rank wins a tie.
+// Step returns the time of one data-parallel step under any model. Unless the model is [Grouped], the step takes as
+// long as its slowest rank. The first rank wins a tie.
 func Step(m Model, ranks []Pass) (Duration, error) {
 	if g, ok := m.(Grouped); ok {
 		return g.Step(ranks)
@@ -52,7 +52,7 @@ func StepDecodes(m Model, first []Pass, dst []float64) error {
 	return slowestDecodes(m, first, dst)
 }
 
-// stepBuffers holds the buffers of one call, so that pricing allocates nothing.
+// stepBuffers is pooled scratch space, so that [StepDecodes] need not allocate.
 type stepBuffers struct {
 	ranks    []Pass
 	decodeMs []float64

@@ -21,7 +21,7 @@ const (
 type preparationNote struct {
 	kind    noteKind
 	text    string
-	summary string // replaces a detail in a brief announcement, which leaves the detail out if this is ""
+	summary string // replaces a detailNote in a brief announcement; "" omits the note there
 }
 
 // addNotes adds notes that are always announced.
@@ -31,7 +31,7 @@ func (r *Replay) addNotes(texts ...string) {
 	}
 }
 
-// noteDetails adds notes that a brief announcement replaces with summary, or leaves out if that is "".
+// noteDetails adds notes that a brief announcement replaces with summary, or omits if summary is "".
 func (r *Replay) noteDetails(summary string, texts ...string) {
 	for _, text := range texts {
 		r.notes = append(r.notes, preparationNote{kind: detailNote, text: text, summary: summary})
@@ -57,7 +57,7 @@ func (r *Replay) noteWeakerForcing(notes []string) {
 	}
 }
 
-// Findings returns the findings that are known before the load starts. The results have them too.
+// Findings returns the findings that are known before the load starts. They also appear in the results.
 func (sides Sides) Findings() (findings metrics.Findings) {
 	for _, r := range sides {
 		findings.Join(r.findings...)
@@ -88,7 +88,7 @@ func (sides Sides) Announcement(verbose bool) (lines []string) {
 	return lines
 }
 
-// announcedNotes returns the part of one side in [Sides.Announcement].
+// announcedNotes returns the lines that this replay contributes to [Sides.Announcement].
 func (r *Replay) announcedNotes(verbose bool) (notes []string) {
 	for _, note := range r.notes {
 		switch {

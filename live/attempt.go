@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// activeCall is a call between its release and its end. The loop's goroutine owns it. The goroutine of an attempt only
-// reads the request from it, and writes no field but reportAtTokens.
+// activeCall is a call between its release and its end. The loop's goroutine owns it. The goroutine of an attempt reads
+// the fields that make up the request, and writes no field but reportAtTokens.
 type activeCall struct {
 	workload.Call
 	node        *trace.Node
@@ -32,11 +32,13 @@ type activeCall struct {
 	extraFields         []dialect.Member  // JSON fields to add to the encoded body, which depend on the routing
 	heldSinceMs, heldMs float64           // since when, and for how long, the router has held the call back
 
-	attempts       int32
-	failures       []failedAttempt // failed attempts that were retried
-	sentMs         float64         // time of the first attempt; NaN until known
-	sawFirstToken  bool            // the loop has seen the first token
-	reportAtTokens atomic.Int32    // the token count at which the loop wants its next report, see [eventLoop.nextReportTokens]
+	attempts      int32
+	failures      []failedAttempt // failed attempts that were retried
+	sentMs        float64         // time of the first attempt; NaN until known
+	sawFirstToken bool            // the loop has seen the first token
+
+	// reportAtTokens is the token count at which the loop wants its next report; see [eventLoop.nextReportTokens].
+	reportAtTokens atomic.Int32
 }
 
 // failedAttempt is an attempt that was retried, as calls.jsonl lists it.
@@ -74,9 +76,7 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 			return
 		}
 
-		request.Body, request.Most =
-			call.payload.bodies[call.targetIndex],
-			force.Most(mode, call.payload.call)
+		request.Body, request.Most = call.payload.bodies[call.targetIndex], force.Most(mode, call.payload.call)
 		for _, member := range call.extraFields {
 			request.Body = member.AddTo(request.Body)
 		}
@@ -89,7 +89,7 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 	}()
 }
 
-// handleProgress handles a call's new token count.
+// handleProgress passes a call's output token count to the driver, and tells the router of the first token.
 func (l *eventLoop) handleProgress(call *activeCall, tokens int32, atMs float64) {
 	if !call.sawFirstToken {
 		l.targets.firstToken(call, atMs)
@@ -153,7 +153,6 @@ func (l *eventLoop) scheduleRetry(call *activeCall, answer *wire.Answer) bool {
 	return true
 }
 
-// headerOf returns the HTTP headers of an attempt.
 func (l *eventLoop) headerOf(call *activeCall) http.Header {
 	h := l.header.Clone()
 	id := fmt.Sprintf("%s-%d-%s-%d", l.Run, l.repetition, headerSafeID(call.node.ID), call.attempts)
@@ -198,8 +197,8 @@ type saltUse struct {
 	salt   string
 }
 
-// imitateSalt imitates cache salts on a server that has none, which is llama.cpp. The first call of each salt on that
-// server gets a field (Endpoint.Cold) that makes it read nothing from the cache.
+// imitateSalt imitates cache salts on llama.cpp, which has none. The first call of each salt on such a server gets a
+// request field (Endpoint.Cold) that makes the call read nothing from the cache.
 func (l *eventLoop) imitateSalt(call *activeCall) {
 	cold := force.StyleOf(call.payload.modes[call.targetIndex]).Endpoint.Cold
 	if cold == nil || l.CacheSalt == SaltNone {

@@ -26,7 +26,7 @@ type callLine struct {
 	FirstByteMs number             `json:"first_byte_ms"`
 	LastByteMs  number             `json:"last_byte_ms"`
 	Reused      bool               `json:"connection_reused"`
-	Chunks      chunkList          `json:"chunks"` // [ms, ids] each
+	Chunks      chunkList          `json:"chunks"` // pairs of arrival time and id count
 	IDs         []int32            `json:"ids"`
 	Finish      string             `json:"finish_reason"`
 	Usage       *wire.Usage        `json:"usage"`
@@ -38,7 +38,7 @@ type callLine struct {
 // chunkList holds each stream chunk's arrival time and id count, which is 0 for text without ids.
 type chunkList []wire.Chunk
 
-// MarshalJSON writes pairs.
+// MarshalJSON writes each chunk as the pair [arrival time, id count].
 func (c chunkList) MarshalJSON() ([]byte, error) {
 	text := []byte{'['}
 	for i, chunk := range c {
@@ -51,7 +51,7 @@ func (c chunkList) MarshalJSON() ([]byte, error) {
 	return append(text, ']'), nil
 }
 
-// UnmarshalJSON reads pairs.
+// UnmarshalJSON reads the format of [chunkList.MarshalJSON].
 func (c *chunkList) UnmarshalJSON(text []byte) error {
 	var pairs [][2]float64
 	err := json.Unmarshal(text, &pairs)
@@ -75,7 +75,6 @@ func appendLine[T any](text []byte, item *T) []byte {
 	return append(append(text, line...), '\n')
 }
 
-// callLineOf returns the line of a call that has ended.
 func callLineOf(call *activeCall, answer *wire.Answer, status metrics.Status, reason string, target string) callLine {
 	line := callLine{
 		Request:     call.node.ID,

@@ -22,14 +22,15 @@ import (
 // is checked against the servers' limits before any call is sent. A call that cannot be sent as recorded is "refused":
 // it stops the replay from starting, or with --on-refused reject it ends as rejected when it is due.
 
-// checkTrace finds calls that one of the servers would silently truncate or cannot serve.
+// checkTrace finds calls that one of the servers would silently truncate or cannot serve. It also checks the tool
+// commands, the tokenizer and the open-file limit, and adds notes and findings about the trace.
 func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) error {
 	r.limits = r.settings.tightestLimits(servers)
 	r.limits.FoldIDs = r.limits.FoldIDs || r.sendsText() // as text, no server sees an id outside its vocabulary
 	err := r.scanTrace(ctx)
 
-	// If no server has told its vocabulary size, ask whether they know the largest id that the scan has found. If they
-	// do not, find the size and scan again.
+	// If no server has reported its vocabulary size, ask whether they know the largest id that the scan has found. If
+	// they do not, find the size and scan again.
 	if err == nil && r.limits.Vocabulary == 0 {
 		r.limits.Vocabulary = r.probeVocabulary(ctx, servers)
 		if r.limits.Vocabulary > 0 {
@@ -84,8 +85,8 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 	return errors.Join(r.checkTokenizer(ctx), r.checkOpenFiles())
 }
 
-// checkRefusedCalls fails if a call that is certain to be sent cannot be sent as recorded. A call that the
-// request limit may exclude is rejected only when it becomes due.
+// checkRefusedCalls fails under --on-refused refuse if a refused call is certain to become due. A refused call that the
+// request limit may exclude is instead rejected if it becomes due.
 func (r *Replay) checkRefusedCalls() error {
 	if len(r.scan.refusalByID) == 0 || r.settings.OnRefused != Refuse {
 		return nil
@@ -145,10 +146,10 @@ func (r *Replay) probeVocabulary(ctx context.Context, servers []*probe.Capabilit
 	return size
 }
 
-// traceScan holds the results of checking a trace before anything is sent. Some of them lead to [metrics.Findings].
+// traceScan holds the results of checking a trace before anything is sent.
 type traceScan struct {
 	refusalByID           map[string]*force.Refusal
-	refusedOnlyForGrammar map[string]bool // the call is refused only for its output constraint
+	refusedOnlyForGrammar map[string]bool // by call id: the output constraint is the only obstacle
 	refusedIDs            []string        // in trace order
 	firstRefusals         []error         // the first maxListed refusals
 	unknownParams         map[string]bool // sampling parameters that Reprise does not know
@@ -167,7 +168,7 @@ type traceScan struct {
 	numIsolatedTasks int                  // tasks that begin like an earlier task, but whose own salt prevents the cache hit
 }
 
-// scanTasks validates every call that can be sent within the limits.
+// scanTasks validates every call that the run can reach within s.Limits.
 func scanTasks(
 	ctx context.Context, t trace.Trace, s *Settings, modes force.Mix, limits force.Limits, forcers grammarForcers,
 ) (*traceScan, error) {
@@ -232,7 +233,8 @@ func (s *traceScan) addFirstBlocks(t *trace.Task) {
 	}
 }
 
-// checkCall checks one call, and counts it as refused or as one to send. Only a check that cannot be made is an error.
+// checkCall counts a call either as refused or as one to send. A refusal is not returned as an error; an error means
+// that the check itself has failed.
 func (s *traceScan) checkCall(
 	ctx context.Context, modes force.Mix, node *trace.Node, limits force.Limits, forcers grammarForcers,
 ) error {
@@ -296,8 +298,7 @@ func (s *traceScan) refusalError() error {
 	}
 
 	heading := formatCalls(len(s.refusalByID)) + " cannot be sent as recorded"
-	err := usererr.New("%s",
-		usererr.List(heading, s.firstRefusals, len(s.refusalByID)-len(s.firstRefusals))).
+	err := usererr.New("%s", usererr.List(heading, s.firstRefusals, len(s.refusalByID)-len(s.firstRefusals))).
 		Wrap(errors.Join(s.firstRefusals...))
 
 	hasReason := func(reason metrics.Reason) bool {
@@ -342,7 +343,6 @@ func (s *traceScan) notes(model string) (notes []string) {
 	return notes
 }
 
-// tightestLimits returns the tightest limits over all servers.
 func (s *Settings) tightestLimits(servers []*probe.Capabilities) force.Limits {
 	l := force.Limits{Vocabulary: s.Vocabulary, IgnoreGrammar: s.IgnoreGrammar, FoldIDs: s.lengthsOnly()}
 	for _, c := range servers {

@@ -19,7 +19,7 @@ type Unable struct{ Err error }
 func (u *Unable) Error() string { return u.Err.Error() }
 func (u *Unable) Unwrap() error { return u.Err }
 
-// modeChoice is the forcing mode of each server, with notes for the user. All modes have one level.
+// modeChoice is the forcing mode of each server, with notes for the user. All modes have the same level.
 type modeChoice struct {
 	modes []force.Mix
 	notes []string
@@ -85,10 +85,7 @@ func (s *Settings) acceptsLevel(l force.Level) bool {
 // checkMode rejects a forcing mode that conflicts with the tokens setting.
 func (s *Settings) checkMode(m force.Mode) error {
 	if !s.acceptsLevel(m.Level()) {
-		conflict := usererr.Conflict(
-			usererr.This.To(m.Name()),
-			usererr.Key("tokens").To(s.Tokens),
-		).
+		conflict := usererr.Conflict(usererr.This.To(m.Name()), usererr.Key("tokens").To(s.Tokens)).
 			Because("that mode forces %s", m.Level()).
 			Remedy("Remove one of them.")
 		return invalid.Setting("force", m.Name(), conflict)

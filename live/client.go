@@ -32,7 +32,7 @@ const (
 	ampleFiles = 10_000
 )
 
-// clientOf describes this process, which has used cpu during a repetition of wallMs.
+// clientOf describes this process, given the CPU time that it has used during a repetition that lasted wallMs.
 func clientOf(cpu time.Duration, wallMs float64) Client {
 	c := Client{Cores: runtime.GOMAXPROCS(0), OpenFiles: openFilesLimit()}
 	if wallMs >= 500 { // startup and shutdown dominate shorter runs
@@ -41,8 +41,8 @@ func clientOf(cpu time.Duration, wallMs float64) Client {
 	return c
 }
 
-// checkOpenFiles refuses a run that needs more connections than the process may open, and
-// warns if that depends on the server's speed.
+// checkOpenFiles refuses a run that needs more connections than the process may open. It adds a note if a slow server
+// could make the run reach a low limit.
 func (r *Replay) checkOpenFiles() error {
 	s := &r.settings
 	limit := openFilesLimit()
@@ -105,7 +105,7 @@ func (r *Repetition) Invalid() error {
 	return nil
 }
 
-// invalidReason says how the client spoilt the run, or returns "".
+// invalidReason says which limit of the client has made the run invalid, or returns "".
 func (r *Repetition) invalidReason() string {
 	offered := formatCalls(int(r.Summary.Accounting.Offered))
 	if n := r.Failures.Kinds[metrics.ClientLimit]; n > 0 {
@@ -129,9 +129,6 @@ func (r *Repetition) Outage() error {
 	}
 	a := &r.Summary.Accounting
 	return usererr.New("%d of %s failed: the server does not answer any more (%s); results cover %s",
-		a.Failed,
-		formatCalls(int(a.Offered)),
-		strings.Join(r.Failures.Gone, ", "),
-		formatCalls(int(a.Completed))).
+		a.Failed, formatCalls(int(a.Offered)), strings.Join(r.Failures.Gone, ", "), formatCalls(int(a.Completed))).
 		Remedy("Look for the cause in the server's log, and replay again once it is back.")
 }

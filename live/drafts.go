@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 )
 
-// addRecordedDrafts counts the recording as the first pass over the work, if one of the servers made it.
+// addRecordedDrafts counts the recording as an earlier pass over the workload if it was recorded from one of the
+// servers. A server with speculative decoding may draft better on outputs that it has generated before.
 func (r *Replay) addRecordedDrafts(ctx context.Context) {
 	recorded := r.source.Header().Drafts
 	if recorded == nil {
@@ -38,8 +39,8 @@ func (r *Replay) addRecordedDrafts(ctx context.Context) {
 	}
 }
 
-// runUnmeasured runs a loop that precedes the repetitions, and keeps its count of drafts. The tokens of the trace that
-// it leaves out might all have been drafted, so they count as accepted.
+// runUnmeasured runs a loop that precedes the repetitions, and adds its count of accepted drafts to r.earlierDrafts.
+// The output tokens of the trace that the loop did not generate might all have been drafted, so they count as accepted.
 func (r *Replay) runUnmeasured(ctx context.Context, l *eventLoop, name string) error {
 	l.encodeFirst()
 	before := r.readCounters(ctx)
@@ -54,8 +55,8 @@ func (r *Replay) runUnmeasured(ctx context.Context, l *eventLoop, name string) e
 	return err
 }
 
-// draftsOr returns the drafts that the servers' metrics have counted, or else those that their responses have. It is
-// nil if there are no output tokens.
+// draftsOr returns the count of drafts from the servers' metrics, or fromResponses if the metrics have none. It returns
+// nil if neither count has any output tokens.
 func (c serverCounters) draftsOr(fromResponses draftreuse.Count) *draftreuse.Count {
 	var sum draftreuse.Count
 	for i, drafts := range c.drafts {

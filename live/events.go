@@ -19,8 +19,10 @@ type callRelease struct {
 	metrics.Label
 	DueMs         float64
 	Input, Output int32
-	Of            *taskState `json:",omitempty"` // nil for a call that only primes the cache
-	MovedMs       number     // how much later after its task's start the call is due than in the recording
+	Of            *taskState `json:",omitempty"` // the call's task; nil for a call that only primes the cache
+
+	// MovedMs is how much later the call is due than in the recording, measured from the start of its task.
+	MovedMs number
 	// RecordedCached counts the prompt tokens that the recorded server had cached; nil if it did not say.
 	RecordedCached *int32 `json:",omitempty"`
 }
@@ -48,12 +50,11 @@ func taskStateOf(t *metrics.OpenTask) *taskState {
 	}
 }
 
-// callOutcome is the result of a call.
 type callOutcome struct {
 	Release *callRelease
 	Line    callLine
-	Target  int32   // -1: none
-	SentMs  number  // first attempt
+	Target  int32   // index of the target; −1 if none was chosen
+	SentMs  number  // when the first attempt was sent
 	StallMs float64 `json:",omitempty"` // the longest time in which the client got no CPU during the call
 	// HeldMs is how long a policy program held or delayed the call.
 	HeldMs float64 `json:",omitempty"`
@@ -97,8 +98,8 @@ func unansweredOutcome(r *callRelease, status metrics.Status, reason, detail str
 	}}
 }
 
-// outcomeOf compares the last attempt of a call with the recording. A call gets no verdict if it failed, or if nothing
-// of its output was forced and nothing differs.
+// outcomeOf compares the last attempt of a call with the recording. A failed call gets no verdict. Neither does a call
+// whose output was not forced, unless something differs or the trace's ids come from another tokenizer.
 func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcome {
 	status, reason := statusOf(answer, l.stopReason)
 	outcome := &callOutcome{
@@ -130,10 +131,8 @@ func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcom
 	outcome.Line.Differences = mode.Differences(payload.call, answer)
 	if payload.expertTable != nil { // the call's experts were forced
 		verified, differences := compareExperts(payload.expertTable, outcome.CachedPositions, answer)
-		outcome.ForcedExperts = countChoices(payload.expertTable.Slice(
-			outcome.CachedPositions,
-			payload.expertTable.Rows,
-		))
+		outcome.ForcedExperts = countChoices(
+			payload.expertTable.Slice(outcome.CachedPositions, payload.expertTable.Rows))
 		outcome.VerifiedExperts = verified
 		outcome.Line.Differences = append(outcome.Line.Differences, differences...)
 	}

@@ -82,7 +82,6 @@ func checkForcesExperts(c *probe.Capabilities) error {
 	return nil
 }
 
-// checkWritable checks that a folder is writable.
 func checkWritable(dir string) error {
 	f, err := os.CreateTemp(dir, "reprise-")
 	if err != nil {
@@ -125,7 +124,7 @@ func (r *routeTables) write(t *trace.Task, node int32, name string) (*experts.Ta
 	return table, os.Chmod(r.path(name), 0o644) // whatever the umask: the server may run as another user
 }
 
-// remove removes the table of a call that has ended.
+// remove deletes a call's table. A missing file is no error, because a call without recorded experts has no table.
 func (r *routeTables) remove(name string) error {
 	if err := os.Remove(r.path(name)); !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -135,7 +134,6 @@ func (r *routeTables) remove(name string) error {
 
 func (r *routeTables) path(name string) string { return filepath.Join(r.dir, name+".npy") }
 
-// tableName returns the name of a call's table.
 func (r *routeTables) tableName(repetition int, n *trace.Node) string {
 	return fmt.Sprintf("%s-%d-%016x", r.runID, repetition, token.Identity(n.ID))
 }
@@ -162,9 +160,9 @@ func countChoices(t *experts.Table) (n int64) {
 	return n
 }
 
-// compareExperts compares the experts that a server reports with the forced ones. It skips the cached positions,
-// because another call computed those. verified counts the equal choices. If the server reports no experts, nothing is
-// verified and nothing differs.
+// compareExperts compares the experts that a server reports with the forced ones. It skips the first cachedPositions
+// positions, which another call has computed. verified counts the equal choices. If the server reports no experts,
+// nothing is verified and nothing differs.
 func compareExperts(
 	want *experts.Table, cachedPositions int, answer *wire.Answer,
 ) (verified int64, differences []force.Difference) {
@@ -176,6 +174,7 @@ func compareExperts(
 	case answer.FlatExperts != "":
 		got, err = experts.DecodeFlat(answer.FlatExperts, want.Rows, want.TopK)
 	case answer.Experts != "":
+		// The table has a row for every token but the last, so the last argument is the length of the prompt.
 		got, err = experts.Join(answer.ExpertChunks, 0, want.Rows+1-len(answer.IDs))
 	default:
 		return 0, nil

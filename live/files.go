@@ -18,7 +18,7 @@ type outputFiles struct {
 	tasks    *rundir.Lines[metrics.Task]
 }
 
-// newOutputFiles creates the output files. It returns nil without a draft, the folder of a run in progress.
+// newOutputFiles creates the output files in draft, the folder of a run in progress. It returns nil if draft is nil.
 func newOutputFiles(draft *rundir.Draft, router string, logsRouting, hasClasses bool) (*outputFiles, error) {
 	if draft == nil {
 		return nil, nil

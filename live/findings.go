@@ -19,7 +19,8 @@ const (
 // fromJournalNote is the note of a recovered run. It is not a warning, since recovery does not change the metrics.
 const fromJournalNote = "made from the journal: server metrics and routing decisions are missing"
 
-// addFinding records a finding of the preparation. Every repetition gets it, and [Replay.Notes] announces it.
+// addFinding records a finding of the preparation, unless one with the same code exists. The finding appears in the
+// results of every repetition, and in [Replay.Notes].
 func (r *Replay) addFinding(code, format string, args ...any) {
 	f := metrics.Finding{Code: code, Text: fmt.Sprintf(format, args...)}
 	if !r.findings.Has(code) {
@@ -29,7 +30,7 @@ func (r *Replay) addFinding(code, format string, args ...any) {
 }
 
 // addFindings adds the findings about the servers and the client to the summary. A finding is a warning with a stable
-// code and a remedy (docs/findings.md). Those that have no field in live.json are also copied to the notes.
+// code and a remedy (docs/findings.md). Findings that have no field in live.json are also copied to the notes.
 func (r *Repetition) addFindings() {
 	findings := &r.Summary.Findings
 	if err := r.Outage(); err != nil {
@@ -103,7 +104,7 @@ func (r *Repetition) addFindings() {
 	}
 }
 
-// findingsFromLegacyNotes returns the notes that a version without findings stored.
+// findingsFromLegacyNotes converts the notes that were stored by a version of Reprise without findings.
 func findingsFromLegacyNotes(notes []string) (findings metrics.Findings) {
 	for _, text := range notes {
 		if text != fromJournalNote {

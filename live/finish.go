@@ -63,8 +63,8 @@ func Finish(dir string) (*Result, error) {
 	return result, nil
 }
 
-// moveStrayJournal handles a folder in which an earlier version has left the journal of a killed run among the files of
-// the run that it was overwriting ([hasStrayJournal]). It moves that journal to a folder beside dir.
+// moveStrayJournal moves a stray journal ([hasStrayJournal]) from dir to a folder beside dir. Earlier versions left the
+// journal of a killed run among the files of the run that was being overwritten.
 func moveStrayJournal(dir string) error {
 	for _, inner := range []string{".", rundir.RepetitionDir("", 1)} {
 		if from := filepath.Join(dir, inner); hasStrayJournal(from) && checkNotRunning(from) == nil {
@@ -83,8 +83,8 @@ func moveStrayJournal(dir string) error {
 	return nil
 }
 
-// recoverRepetition returns the repetition in dir, which it rebuilds if a journal is left. It returns nil if dir holds
-// none.
+// recoverRepetition returns the repetition in dir, and first rebuilds its files if a journal is left. It returns nil if
+// dir holds no repetition.
 func recoverRepetition(dir string) (*Repetition, error) {
 	if err := checkNotRunning(dir); err != nil {
 		return nil, err
@@ -121,15 +121,15 @@ func (h *journalHistory) write(dir string) (*Repetition, error) {
 	}
 	defer draft.Abort()
 
-	files, err := newOutputFiles(draft, h.settings.Router.Mode, false, h.plan.Classes != nil) // routing decisions are not in the journal
+	// The journal has no routing decisions, so no routing log is written.
+	files, err := newOutputFiles(draft, h.settings.Router.Mode, false, h.plan.Classes != nil)
 	if err != nil {
 		return nil, err
 	}
 
 	rep, err := h.rebuild(files)
 	if err == nil {
-		err = rep.writeFiles(draft, dir, *h.plan,
-			make([]*probe.Counters, len(h.plan.Servers)))
+		err = rep.writeFiles(draft, dir, *h.plan, make([]*probe.Counters, len(h.plan.Servers)))
 	}
 	return rep, err
 }
@@ -158,7 +158,7 @@ func readHistory(r io.Reader) (h *journalHistory, err error) {
 	return h, json.Unmarshal(h.plan.Info.Config, &h.settings)
 }
 
-// addLine adds a line of the journal, and reports whether it was usable. verified says that its checksum is right.
+// addLine adds a line of the journal. It returns false for a damaged line, which it skips.
 func (h *journalHistory) addLine(line []byte, checksumOK bool) bool {
 	var entry journalEntry
 	if !checksumOK || json.Unmarshal(line, &entry) != nil {
@@ -199,9 +199,7 @@ func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
 	for _, e := range h.events {
 		if e.Tool != nil {
 			collector.addTool(nil, *e.Tool, e.Stopped)
-		} else if e.End != nil &&
-			openCalls[e.End.Release] &&
-			e.End.isValid(len(collector.gaps)) {
+		} else if e.End != nil && openCalls[e.End.Release] && e.End.isValid(len(collector.gaps)) {
 			delete(openCalls, e.End.Release)
 			collector.endCall(nil, e.End)
 			goneByURL[e.End.Line.Target] = e.End.Line.Reason == metrics.Unreachable
@@ -210,8 +208,7 @@ func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
 
 	for _, release := range slices.SortedFunc(maps.Keys(openCalls), byRow) {
 		collector.endCall(nil, unansweredOutcome(release, metrics.Unfinished, metrics.Interrupted,
-			"the journal does not have its end",
-			h.lastMs))
+			"the journal does not have its end", h.lastMs))
 	}
 	collector.flush()
 	collector.failures.Gone = slices.DeleteFunc(slices.Clone(h.settings.Targets), func(url string) bool {
@@ -226,12 +223,7 @@ func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
 	}
 
 	plan.Info.Wall.LoopMs, plan.Info.Wall.TotalMs = h.lastMs, h.lastMs
-	rep, err := plan.summarize(
-		collector,
-		&h.settings,
-		notReleased,
-		slices.Repeat([]int64{-1}, len(h.settings.Targets)),
-	)
+	rep, err := plan.summarize(collector, &h.settings, notReleased, slices.Repeat([]int64{-1}, len(h.settings.Targets)))
 	if err != nil {
 		return nil, err
 	}
@@ -262,11 +254,11 @@ func recordSLOResult(s *metrics.Summary) {
 	}
 }
 
-// describeKilledLoad describes the load of a run that was killed before its driver could check that load. Such a load
-// does not count as reached.
+// describeKilledLoad adds the load to the summary of a run that was killed before its driver could check the load. Such
+// a run gets the finding load_not_reached.
 func (h *journalHistory) describeKilledLoad(summary *metrics.Summary) {
 	load := h.plan.Load
-	if load == nil || load.String() == "" { // the journal of an older version, or a trace as recorded
+	if load == nil || load.String() == "" { // an older version's journal, or a trace replayed as recorded
 		return
 	}
 

@@ -96,7 +96,7 @@ func (f *outputFolders) check(repetitions int, overwrite bool) error {
 	return err
 }
 
-// repetitionDir returns the folder of a repetition, counted from 1.
+// repetitionDir returns the folder of a repetition. Repetitions are numbered from 1.
 func (f *outputFolders) repetitionDir(repetition int) string {
 	if f.hasSubfolders {
 		return rundir.RepetitionDir(f.dir, repetition)
@@ -115,10 +115,7 @@ func (f *outputFolders) beginRepetition(repetition int) (draft *rundir.Draft, er
 	case repetition == 1 || f.savedRepetitions != nil:
 		draft, err = rundir.Redo(f.repetitionDir(repetition))
 	default: // overwrite only a folder without a result, which a killed process has left
-		draft, err = rundir.Create(
-			f.repetitionDir(repetition),
-			rundir.Written(f.repetitionDir(repetition)).IsZero(),
-		)
+		draft, err = rundir.Create(f.repetitionDir(repetition), rundir.Written(f.repetitionDir(repetition)).IsZero())
 	}
 	f.draft = draft
 	return draft, err
@@ -145,7 +142,8 @@ func (r *Result) isFinished(repetitions int) bool {
 	return len(r.Repetitions) == repetitions
 }
 
-// replaceOldRun lets a finished run replace the earlier one. Any other run stays beside it.
+// replaceOldRun lets a finished run replace the earlier run. An unfinished run stays in its folder beside the earlier
+// one.
 func (f *outputFolders) replaceOldRun(result *Result, finished bool) error {
 	f.mu.Lock() // an abort waits for the move
 	defer f.mu.Unlock()
@@ -174,7 +172,7 @@ func (f *outputFolders) replaceOldRun(result *Result, finished bool) error {
 	return nil
 }
 
-// abort deletes the draft of the current repetition: its files that are not yet complete.
+// abort deletes the incomplete files of the current repetition, and the prediction if nothing was measured.
 func (f *outputFolders) abort() (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

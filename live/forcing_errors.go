@@ -24,7 +24,7 @@ func (f failedMode) note() string {
 	return fmt.Sprintf("%s (%s)", text, f.way.Advice)
 }
 
-// remedy is the line of the mode below an error about the server at errorURL.
+// remedy says why the mode fails and how to enable it, as a remedy line for an error about the server at errorURL.
 func (f failedMode) remedy(errorURL string) string {
 	where := ""
 	if f.url != errorURL {
@@ -34,7 +34,8 @@ func (f failedMode) remedy(errorURL string) string {
 	return human.Join("; ", reason, f.way.Advice) + "."
 }
 
-// forcingError says which server cannot reach a level, and how to enable each failed mode. The weakest mode is last.
+// forcingError says which server cannot reach a level, and how to enable each failed mode. failures must end with the
+// weakest mode.
 func forcingError(level force.Level, failures []failedMode) *usererr.Error {
 	url := failures[0].url
 	err := usererr.New("the server at %s cannot be forced to repeat %s", url, level)
@@ -57,7 +58,7 @@ func namedModeError(f failedMode) error {
 	return &Unable{err}
 }
 
-// noModeError is the error for servers on which no accepted level works. It offers a weaker level only if that works.
+// noModeError is the error for servers on which no accepted level works. It suggests a weaker level if one works.
 func (s *Settings) noModeError(servers []*probe.Capabilities, level force.Level, failures []failedMode) error {
 	works := func(l force.Level) bool {
 		modes, _ := modesAt(servers, l)

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// grammarForcers has one member for each llama.cpp server whose output is forced with a grammar of token ids, and is
-// nil otherwise. Replays that are compared ([Sides]) share one list, so that all of them refuse the same calls.
+// grammarForcers has one element for each llama.cpp server whose output is forced with a grammar of token ids. It is
+// nil if there is no such server. Compared replays ([Sides]) have the same list, so that they refuse the same calls.
 type grammarForcers []*llamacpp.Forcer
 
 func (sides Sides) forcers() (forcers grammarForcers) {
@@ -26,8 +26,8 @@ func (sides Sides) forcers() (forcers grammarForcers) {
 	return forcers
 }
 
-// validateCall is [force.Refuse], and also builds the grammar for the call's output, which llama.cpp may be unable to
-// follow. If the server fails to look up a token, validateCall returns an [*Unable].
+// validateCall calls [force.Refuse], and also builds the grammar for the call's output, which llama.cpp may be unable
+// to follow. If the server fails to look up a token, validateCall returns an [*Unable].
 func (all grammarForcers) validateCall(ctx context.Context, m force.Mode, n *trace.Node, l force.Limits) error {
 	if err := force.Refuse(m, n, l); err != nil || all == nil || m.Level() < force.Tokens {
 		return err

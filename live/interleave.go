@@ -36,6 +36,7 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 	finished := err == nil &&
 		results[0].isFinished(a.settings.Repetitions) &&
 		results[1].isFinished(a.settings.Repetitions)
-	return results, errors.Join(
-		err, a.folders.replaceOldRun(results[0], finished), b.folders.replaceOldRun(results[1], finished))
+	return results, errors.Join(err,
+		a.folders.replaceOldRun(results[0], finished),
+		b.folders.replaceOldRun(results[1], finished))
 }

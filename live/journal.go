@@ -25,7 +25,7 @@ type journalEntry struct {
 	Load     *loadReport     `json:"load,omitempty"`      // the last call has ended
 }
 
-// loadReport is what the driver has found out about the load, which the calls alone do not tell.
+// loadReport holds the driver's description of the load and its findings, which cannot be derived from the calls.
 type loadReport struct {
 	*metrics.Load
 	Findings metrics.Findings `json:"findings"`

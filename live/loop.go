@@ -28,7 +28,7 @@ type eventLoop struct {
 	header       http.Header
 	client       *wire.Client
 	clock        *runClock
-	repetition   int                       // from 1; 0 is the warm-up
+	repetition   int                       // from 1; 0 for the warm-up and for the tasks that run alone
 	refusalByID  map[string]*force.Refusal // calls that cannot be sent as recorded (check_trace.go)
 	routeTables  *routeTables              // nil: experts are not forced
 	saltPrefix   string                    // prefix of every cache salt
@@ -67,7 +67,6 @@ func (l *eventLoop) encodeFirst() {
 	l.encoder.pending.Wait()
 }
 
-// progressInterval is the interval of progress reports.
 const progressInterval = 200 * time.Millisecond
 
 // run returns when the trace is done, or when ctx is cancelled and all open calls have ended.
@@ -166,7 +165,7 @@ func (l *eventLoop) timeLimitMs() float64 {
 	return min(*l.Limits.MaxSimTimeMs, l.driver.DeadlineMs())
 }
 
-// drainEvents handles all pending events.
+// drainEvents handles the pending events without waiting for more.
 func (l *eventLoop) drainEvents() {
 	for {
 		select {
@@ -247,8 +246,8 @@ func (l *eventLoop) startCall(released workload.Call) {
 	l.route(call)
 }
 
-// refusalOf returns why a call cannot be sent, or nil. A copy from a later round and a priming call have the id of a
-// trace's call with a suffix, and share that call's refusal.
+// refusalOf returns why a call cannot be sent, or nil. Copies of a call in later rounds, and calls that prime the
+// cache, have the original call's id plus a suffix, and share the original's refusal.
 func (l *eventLoop) refusalOf(n *trace.Node) *force.Refusal {
 	if refusal := l.refusalByID[tasks.TrimRoundSuffix(n.ID)]; refusal != nil {
 		return refusal
@@ -265,18 +264,14 @@ func (l *eventLoop) endCall(call *activeCall, answer *wire.Answer) {
 	if l.routeTables != nil {
 		l.collector.setErr(l.routeTables.remove(l.routeTables.tableName(l.repetition, call.node)))
 	}
-	l.driver.Done(
-		call.Row,
-		workload.Outcome{Status: status, OutputTokens: answer.Tokens()},
-		answer.LastByteMs,
-	)
+	l.driver.Done(call.Row, workload.Outcome{Status: status, OutputTokens: answer.Tokens()}, answer.LastByteMs)
 	if status != metrics.Completed && l.OnFailure == Stop {
 		l.encoder.dropTask(call.Task)
 	}
 	call.payload = nil
 }
 
-// scheduleEncoding arranges for a call's body to be encoded shortly before nextBeatMs.
+// scheduleEncoding arranges for a call's body to be encoded about encodeLeadMs before dueMs.
 func (l *eventLoop) scheduleEncoding(t *trace.Task, node int32, dueMs float64) {
 	n := &t.Nodes[node]
 	if n.Kind != trace.LLM || l.refusalOf(n) != nil {
@@ -299,7 +294,7 @@ func (l *eventLoop) scheduleEncoding(t *trace.Task, node int32, dueMs float64) {
 
 // Progress is a snapshot of a running repetition.
 type Progress struct {
-	Repetition, Repetitions int // from 1; 0: warming up
+	Repetition, Repetitions int // Repetition counts from 1, and is 0 in the unmeasured passes
 	Ended, Calls, InFlight  int // numbers of calls; Calls is the expected total
 	Faithful, Unfaithful    int
 	Failed                  int
@@ -307,7 +302,6 @@ type Progress struct {
 	LagMs                   float64 // largest since the last report
 }
 
-// snapshot returns the current progress.
 func (l *eventLoop) snapshot() Progress {
 	c := l.driver.Counts()
 	p := l.collector.snapshot(l.clock.nowMs())

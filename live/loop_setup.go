@@ -27,7 +27,7 @@ func (r *Replay) newLoop(t trace.Trace, repetition int, draft *rundir.Draft) (*e
 	return r.newLoopWith(&r.settings, load, t, repetition, draft, r.work.DriverOptions...)
 }
 
-// newLoopWith is newLoop under other settings, and with more options for the driver.
+// newLoopWith is like newLoop, but takes the settings, the load and extra driver options from the caller.
 func (r *Replay) newLoopWith(
 	s *Settings,
 	load workload.Settings,
@@ -70,7 +70,8 @@ func (r *Replay) newLoopWith(
 	})
 	loop.collector.tasks.Judge(s.SLA, r.aloneMakespans.Of)
 
-	options := append(s.driverOptions(), workload.Announce(loop.scheduleEncoding), workload.ReportTasks(loop.collector.tasks))
+	options := append(s.driverOptions(),
+		workload.Announce(loop.scheduleEncoding), workload.ReportTasks(loop.collector.tasks))
 	loop.driver, err = workload.New(t, load, s.Limits, append(options, extraOptions...)...)
 	if err != nil {
 		return nil, errors.Join(err, loop.collector.close())
@@ -141,24 +142,22 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 	}
 
 	// The hashes serve to detect a warm cache (warm_cache.go). That needs a server that gets ids and reports its hits.
-	if !r.sendsText() &&
-		slices.ContainsFunc(r.servers, func(c *probe.Capabilities) bool { return c.CachedTokens }) {
+	if !r.sendsText() && slices.ContainsFunc(r.servers, func(c *probe.Capabilities) bool { return c.CachedTokens }) {
 		payload.prefixes = prefixesOf(call)
 	}
 
 	if r.routeTables == nil {
 		return nil
 	}
-	payload.expertTable, err = r.routeTables.write(
-		ref.task, ref.node, l.routeTables.tableName(l.repetition, node))
+	payload.expertTable, err = r.routeTables.write(ref.task, ref.node, l.routeTables.tableName(l.repetition, node))
 	if payload.expertTable != nil {
 		call.Routes = l.routeTables.tableName(l.repetition, node)
 	}
 	return err
 }
 
-// saltOfCall returns the cache salt to send. Calls that were recorded with different salts of their own, such as
-// those of two tenants, stay apart within a run. Only a hash of a recorded salt is sent, since that may be a secret.
+// saltOfCall returns the cache salt to send. With SaltRun, calls that were recorded with different salts, such as the
+// calls of two tenants, get different salts here too. A recorded salt may be a secret, so only its hash is sent.
 func (r *Replay) saltOfCall(l *eventLoop, ref nodeRef) string {
 	runSalt := l.saltOf(ref.task)
 	recordedSalt := tasks.CacheSalt(&ref.task.Nodes[ref.node])

@@ -13,22 +13,20 @@ import (
 // metricsPage is one scrape of a server's Prometheus /metrics, by metric name.
 type metricsPage map[string]*dto.MetricFamily
 
-// metricNames returns the metric names of the server that wrote the page, which a gateway may pass on.
+// metricNames detects from the page which kind of server wrote it, and returns that server's metric names. A gateway
+// may pass on the page of a worker.
 func (p metricsPage) metricNames() *dialect.Metrics {
 	for _, d := range dialect.All {
 		m := &d.Metrics
-		if p[m.Running] != nil ||
-			p[m.Usage] != nil ||
-			p[m.Outputs] != nil ||
-			p[m.Preemptions] != nil {
+		if p[m.Running] != nil || p[m.Usage] != nil || p[m.Outputs] != nil || p[m.Preemptions] != nil {
 			return m
 		}
 	}
 	return &dialect.Metrics{}
 }
 
-// sampleOf turns a server's /metrics into a line of instances.csv. Missing values are −1 or
-// NaN; ok is whether any is known.
+// sampleOf turns a server's /metrics into a line of instances.csv. Missing values are −1 or NaN, and ok is false if all
+// are missing.
 func sampleOf(p metricsPage) (s metrics.Sample, ok bool) {
 	names := p.metricNames()
 	s = metrics.Sample{
@@ -49,7 +47,7 @@ func sampleOf(p metricsPage) (s metrics.Sample, ok bool) {
 	return s, s.KVTotal >= 0 || s.Queue >= 0 || s.Running >= 0
 }
 
-// counters returns the preemptions and the generated tokens, or −1.
+// counters returns the numbers of preemptions and of generated tokens. A number that is not reported is −1.
 func (p metricsPage) counters() (preemptions, outputs int64) {
 	names := p.metricNames()
 	preemptions, outputs = p.sum(names.Preemptions, names.Copies), p.sum(names.Outputs, nil)
@@ -60,7 +58,7 @@ func (p metricsPage) counters() (preemptions, outputs int64) {
 }
 
 // valuesByEngine returns a metric's value for each engine of a server. Some servers write several lines for one engine,
-// which differ only in the labels named by copies. The largest of those lines counts.
+// which differ only in the labels listed in copyLabels. The largest of their values is used.
 func (p metricsPage) valuesByEngine(name string, copyLabels []string) map[string]float64 {
 	values := map[string]float64{}
 	for _, m := range p[name].GetMetric() {
@@ -83,8 +81,8 @@ func (p metricsPage) sum(name string, copyLabels []string) (sum int64) {
 
 // blocksPerEngine returns the number of KV blocks to which one engine's usage refers, or −1. vLLM gives the number in a
 // label, and reserves one block, which is subtracted. With data parallelism, each engine's line holds the sum over all
-// engines (vLLM 0.32, v1/engine/core_client.py), so the number is divided by the lines. A single line, as reprise serve
-// writes, describes one engine.
+// engines (vLLM 0.32, v1/engine/core_client.py), so the number is divided by the line count. A single line, as reprise
+// serve writes, describes one engine.
 func (p metricsPage) blocksPerEngine(names *dialect.Metrics) int64 {
 	lines := p[names.Blocks].GetMetric()
 	if len(lines) == 0 {

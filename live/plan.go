@@ -18,7 +18,7 @@ import (
 type repetitionPlan struct {
 	Version  int
 	Info     rundir.Info        // includes the settings
-	InTrace  int64              // calls
+	InTrace  int64              // number of calls in the trace
 	Classes  map[string]int     `json:",omitempty"`
 	Alone    workload.Makespans `json:",omitempty"` // each task's time without other load, for its slowdown
 	Planned  Fidelity
@@ -31,7 +31,7 @@ type repetitionPlan struct {
 	Load     *metrics.Load    `json:",omitempty"` // the load that was asked for
 	Findings metrics.Findings `json:",omitempty"`
 	Notes    []string         `json:",omitempty"` // written by versions without findings
-	// EarlierDrafts has the earlier passes of the servers over the same work.
+	// EarlierDrafts holds the accepted drafts of the servers' earlier passes over the same workload.
 	EarlierDrafts []draftreuse.EarlierPass `json:",omitempty"`
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
 	Replaces bool `json:",omitempty"`
@@ -47,7 +47,8 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 	}
 
 	report := r.trace.Report()
-	numPrimingCalls := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls that fill the cache, with one output token each
+	// The driver's extra calls prime the cache, and have one output token each.
+	numPrimingCalls := int64(max(0, l.driver.Counts().InTrace-report.Calls))
 	plan := repetitionPlan{
 		Version:       journalVersion,
 		Info:          *info,
@@ -66,7 +67,8 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 	plan.Load = l.driver.Asked()
 
 	if r.routeTables != nil {
-		positions := report.InputTokens + report.OutputTokens - int64(report.Calls) // no pass computes a call's last token
+		// No forward pass computes the last token of a call.
+		positions := report.InputTokens + report.OutputTokens - int64(report.Calls)
 		plan.Layers = int64(r.servers[0].Package.MoE.HiddenLayers)
 		plan.Planned.PlannedExperts = positions * plan.Layers
 	}
@@ -83,7 +85,7 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 	}
 
 	if err := r.TokenizerMismatch(); err != nil {
-		plan.Astray = []string{strings.TrimSuffix(usererr.Of(err).OneLine(), ".")} // a finding ends the sentence
+		plan.Astray = []string{strings.TrimSuffix(usererr.Of(err).OneLine(), ".")} // the finding adds the period
 	}
 	return plan, nil
 }
@@ -94,21 +96,19 @@ func (p repetitionPlan) summarize(
 ) (*Repetition, error) {
 	run := metrics.Run{LatencyModel: metrics.Measured, InTrace: p.InTrace, NotReleased: notReleased}
 	for k := range collector.gaps {
-		run.Uses = append(run.Uses, metrics.Use{
-			Instance: int32(k),
-			Gaps:     &collector.gaps[k],
-		})
+		run.Uses = append(run.Uses, metrics.Use{Instance: int32(k), Gaps: &collector.gaps[k]})
 	}
 	summary, err := collector.tally.Summary(run)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(collector.summarizeTasks(summary, s.GPUs),
+	if err := errors.Join(
+		collector.summarizeTasks(summary, s.GPUs),
 		summary.SetUserRates(collector.userRates(&summary.Measured))); err != nil {
 		return nil, err
 	}
 
-	// The calls beyond the request limit are not planned work. Which those are is known only after the run.
+	// The calls beyond the request limit are not planned work, but only the run has shown which calls they are.
 	if numBeyondLimit := notReleased[metrics.Limit]; numBeyondLimit > 0 && s.Arrival.Users == nil {
 		fidelity := &collector.fidelity
 		fidelity.PlannedCalls -= numBeyondLimit
@@ -125,7 +125,7 @@ func (p repetitionPlan) summarize(
 	summary.Trace = p.Trace
 	summary.Findings.Join(append(findingsFromLegacyNotes(p.Notes), p.Findings...)...)
 	collector.compareReuse(summary)
-	if !collector.cacheHitsReported { // no server reported its cache hits
+	if !collector.cacheHitsReported {
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
 

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// checkRouter refuses a router that needs what a client cannot know. If a policy program routes (the user's own
-// process, from --policy), it also selects that router in the settings and keeps the program's digest.
+// checkRouter refuses a router that needs inputs which a client cannot observe. If there is a policy program (the
+// user's own router process, from --policy), checkRouter also selects it in the settings and stores its digest.
 func (r *Replay) checkRouter() error {
 	s, program := &r.settings, r.options.Program
 	if program == nil {

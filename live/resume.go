@@ -24,13 +24,13 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// resume keeps the complete repetitions of an earlier run of the same work. Those that were
-// interrupted or lost their server run again.
+// resume keeps the complete repetitions of an earlier run of the same work. Repetitions that were interrupted or lost
+// their server run again.
 func (r *Replay) resume() error {
 	folders := r.folders
 	folders.savedRepetitions = map[int]*Repetition{}
 
-	// New salts, since the server may still cache what an interrupted repetition sent under the same --run-id.
+	// Use new salts, since the server may still cache what an interrupted repetition sent under the same --run-id.
 	folders.saltSuffix = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
 	if folders.oldDir != "" {
 		r.addNotes("resuming: no repetition is complete; those of the overwritten run are replaced")
@@ -83,7 +83,7 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 	}
 
 	readingKnown := earlier.Info.Live.Reading != nil && current.Live.Reading != nil
-	// facts returns what must be equal in both runs, by the name that an error gives it.
+	// facts returns the values that must be equal in both runs, keyed by their names in the error message.
 	facts := func(info *rundir.Info) map[string]string {
 		byName := map[string]string{"forcing": info.Live.Force}
 		for name, v := range gjson.GetBytes(info.Config, "@ugly").ForEach {
@@ -121,17 +121,14 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 	for _, name := range names {
 		if oldFacts[name] != newFacts[name] {
 			return usererr.New("the run in %s had %s = %s, but this one has %s",
-				earlier.Dir,
-				name,
-				cmp.Or(oldFacts[name], "(not set)"),
-				cmp.Or(newFacts[name], "no value")).
+				earlier.Dir, name, cmp.Or(oldFacts[name], "(not set)"), cmp.Or(newFacts[name], "no value")).
 				Remedy("Use the trace, settings and servers of that run, or remove --resume and choose another --out.")
 		}
 	}
 	return nil
 }
 
-// loadRepetition reads the repetition in a folder, nil if it has no complete files.
+// loadRepetition reads the repetition in a folder. It returns nil if the folder has no complete files.
 func loadRepetition(dir string) (*Repetition, error) {
 	if !input.Exists(filepath.Join(dir, rundir.InfoFile)) {
 		return nil, nil

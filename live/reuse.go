@@ -8,7 +8,7 @@ import (
 // cacheHit is the cached part of a prompt.
 type cacheHit struct{ cachedTokens, inputTokens int32 }
 
-// recordedHit is a call that was completed at endMs, and whose cached tokens the recording has.
+// recordedHit holds the recorded and the replayed cache hit of a call that completed at endMs.
 type recordedHit struct {
 	endMs              float64
 	recorded, replayed cacheHit
@@ -43,7 +43,7 @@ func (c *collector) compareReuse(s *metrics.Summary) {
 	}
 }
 
-// hitRateOf returns the cached fraction of the prompts, or nil.
+// hitRateOf returns the cached fraction of the prompt tokens, or nil if there are no prompt tokens.
 func hitRateOf(hits []cacheHit) *float64 {
 	var cached, input float64
 	for _, h := range hits {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// route asks the router about a call that is due. The call is sent at once, unless the router holds it: it then
+// route asks the router about a call that is due, and dispatches the call. If the router holds the call back, the call
 // waits in the client until [eventLoop.releaseHeld].
 func (l *eventLoop) route(call *activeCall) {
 	if l.stopReason != "" && l.program != nil {
@@ -81,9 +81,7 @@ func (l *eventLoop) numStuckCalls() int {
 
 // checkDeadEnd stops a run that can never go on: only held calls are left, and the router has set no timer.
 func (l *eventLoop) checkDeadEnd() {
-	if len(l.heldCalls) > 0 &&
-		l.numStuckCalls() > 0 &&
-		math.IsInf(l.nextReleaseMs(), 1) {
+	if len(l.heldCalls) > 0 && l.numStuckCalls() > 0 && math.IsInf(l.nextReleaseMs(), 1) {
 		l.routerFailed(policy.DeadEnd(len(l.heldCalls)))
 	}
 }
@@ -93,9 +91,9 @@ func (l *eventLoop) dispatch(call *activeCall, choice routing.Choice) {
 	l.collector.setErr(l.targets.assign(call, choice))
 	call.reportAtTokens.Store(l.nextReportTokens(call))
 
-	// The encoded body has a priority only if it is the trace's and is not 0. The others are added here: the one that a
-	// policy program has chosen, and an explicit 0, because SGLang serves a request without a priority last
-	// (Scheduler._set_or_validate_priority).
+	// The encoded body has a priority only if that priority comes from the trace and is not 0. Two cases are added
+	// here: a priority that a policy program has chosen, and an explicit 0, because SGLang serves a request without a
+	// priority last (Scheduler._set_or_validate_priority).
 	hasPriority := choice.Priority != nil || !call.node.NoPriority
 	notYetInBody := l.programSetsPriority || call.node.Priority == 0
 	if l.Priority && hasPriority && notYetInBody {
@@ -147,7 +145,7 @@ func (l *eventLoop) abandon(call *activeCall) {
 	l.driver.Done(call.Row, workload.Outcome{Status: metrics.Unfinished}, now)
 }
 
-// closeProgram lets a policy program exit, and returns why it has failed, if it has.
+// closeProgram lets the policy program exit, and returns the program's error, if any.
 func (l *eventLoop) closeProgram() error {
 	if l.program == nil {
 		return nil

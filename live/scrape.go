@@ -26,9 +26,9 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// scraper samples each server's /metrics in its own goroutine. All values go to server_metrics.csv. The values that a
-// simulation also has are kept, and go to instances.csv at the end if they cover all workers of the run (server_counters.go). A
-// failed scrape writes no line.
+// scraper samples each server's /metrics in its own goroutine. The values go to server_metrics.csv, except for metrics
+// about the server's process. The values that a simulation also has are kept, and go to instances.csv at the end if
+// they cover all workers of the run (server_counters.go). A failed scrape writes no line.
 type scraper struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -40,7 +40,7 @@ type scraper struct {
 	numSucceeded, numFailed atomic.Int64
 }
 
-// startScraper starts the scrapers. It does nothing if no files are written (draft is nil), or if scraping is off.
+// startScraper starts sampling. The scraper does nothing if no files are written (draft is nil), or if scraping is off.
 func (r *Replay) startScraper(ctx context.Context, draft *rundir.Draft) (*scraper, error) {
 	s := &scraper{stop: func() {}}
 	if draft == nil || r.settings.ScrapeMs == 0 {
@@ -79,7 +79,6 @@ func (r *Replay) startScraper(ctx context.Context, draft *rundir.Draft) (*scrape
 
 const metricsPath = "/metrics"
 
-// fetchMetrics fetches a server's metrics.
 func (r *Replay) fetchMetrics(ctx context.Context, url string) (p metricsPage, ok bool) {
 	text, status, err := r.client.Get(ctx, url+metricsPath, r.header)
 	if err != nil || status != http.StatusOK {
@@ -108,7 +107,6 @@ func (r *Replay) scrapeSettings(ctx context.Context, s *scraper, url string, d *
 	}
 }
 
-// scrapeOnce samples one of the watched servers.
 func (r *Replay) scrapeOnce(ctx context.Context, s *scraper, serverIndex int32, url string) {
 	atMs := r.clock.nowMs()
 	families, ok := r.fetchMetrics(ctx, url)
@@ -161,7 +159,8 @@ func (s *scraper) writeSamples(partial []bool) error {
 	return nil
 }
 
-// addFindings adds a finding if some scrapes failed. If all did, the servers have no metrics.
+// addFindings adds a finding if some scrapes failed. If all failed, the servers are assumed to have no metrics, and
+// there is no finding.
 func (s *scraper) addFindings(findings *metrics.Findings) {
 	if succeeded, failed := s.numSucceeded.Load(), s.numFailed.Load(); succeeded > 0 && failed > 0 {
 		findings.Add("scrapes_missed",
@@ -216,7 +215,7 @@ func valuesOf(f *dto.MetricFamily) (list []metricValue) {
 	return list
 }
 
-// labelsOf formats a metric's labels as in the text format, except those named.
+// labelsOf formats a metric's labels as in the Prometheus text format, without the labels listed in except.
 func labelsOf(m *dto.Metric, except ...string) string {
 	var pairs []string
 	for _, l := range m.GetLabel() {

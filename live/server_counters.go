@@ -32,7 +32,7 @@ func (r *Replay) hidesWorkers(c *probe.Capabilities) bool {
 	return c.Workers > max(1, len(r.workers))
 }
 
-// hasUnwatchedPeers reports whether watched server i may share its calls with workers that nobody watches.
+// hasUnwatchedPeers reports whether watched server i may share the run's calls with workers whose metrics are not read.
 func (r *Replay) hasUnwatchedPeers(i int) bool {
 	if r.workers == nil {
 		return r.hidesWorkers(r.servers[i])
@@ -46,7 +46,7 @@ type serverCounters struct {
 	// From /metrics. A value is −1 if it is not reported, and −2 ([counterDecreased]) if the counter has decreased.
 	preemptions, outputTokens []int64
 	isPartial                 []bool              // the metrics describe only some of the run
-	drafts                    []*draftreuse.Count // nil if not reported, or if they fell
+	drafts                    []*draftreuse.Count // nil if not reported, or if the counters have decreased
 }
 
 // counterDecreased marks a counter that is lower than before: the server has restarted, or another worker has answered.
@@ -98,7 +98,9 @@ func (r *Replay) countersSince(
 					sumCounts(slices.Collect(maps.Values(collector.outputsByTarget)))
 			}
 			missesTokens := counted >= 0 && counted < received
-			decreasedWithoutRestart := counted == counterDecreased && collector.failures.Calls == 0 // a restart would have failed calls
+
+			// A restart would have made calls fail, so without failures a decrease means that another worker answered.
+			decreasedWithoutRestart := counted == counterDecreased && collector.failures.Calls == 0
 			counters.isPartial[i] = missesTokens || decreasedWithoutRestart
 		}
 
@@ -122,7 +124,7 @@ func (r *Replay) countersSince(
 	return counters
 }
 
-// sumCounts returns the sum of counts. If any is unknown, which is negative, it returns the lowest of them.
+// sumCounts returns the sum of counts. If a count is negative, which means unknown, it returns the lowest count.
 func sumCounts(counts []int64) (sum int64) {
 	for _, n := range counts {
 		if n < 0 {

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// heartbeatMs is the interval at which the client checks that it runs.
+	// heartbeatMs is the interval at which the client checks that it is getting CPU time.
 	heartbeatMs = 20
-	// minHarmfulStallMs is the shortest stall that spoils the times of a call.
+	// minHarmfulStallMs is the length of a stall above which a call counts as stalled, unless --max-lag sets a limit.
 	minHarmfulStallMs = 100
 )
 
@@ -24,7 +24,7 @@ type stallWatch struct {
 
 type stall struct{ fromMs, toMs float64 }
 
-// watchStalls watches until ctx ends.
+// watchStalls starts a heartbeat goroutine, which runs until ctx ends.
 func watchStalls(ctx context.Context, c *runClock) *stallWatch {
 	w := &stallWatch{nextBeatMs: c.nowMs() + heartbeatMs}
 	go func() {
@@ -51,8 +51,9 @@ func (w *stallWatch) beat(nowMs float64) {
 	w.nextBeatMs = nowMs + heartbeatMs
 }
 
-// longestStallMs returns the longest part of a stall within the time of a call that has just ended. The heartbeat may
-// not have noticed the latest stall yet, so the time since an overdue beat counts too.
+// longestStallMs returns the longest part of a stall within the time of a call that has just ended, or 0 if that is at
+// most DegradedMs. The heartbeat may not have noticed the latest stall yet, so the time since an overdue beat counts
+// too.
 func (w *stallWatch) longestStallMs(fromMs, toMs float64) (ms float64) {
 	if !(fromMs <= toMs) { // a call that was never sent has a NaN time
 		return 0

@@ -20,7 +20,7 @@ import (
 // targetState is a server, as its client sees it.
 type targetState struct {
 	url           string
-	numOpen       int // calls
+	numOpen       int // open calls
 	numInPrefill  int // open calls that have no first token yet
 	prefillTokens int // prompt tokens of calls without a first token
 }
@@ -28,12 +28,14 @@ type targetState struct {
 // targetPool holds the servers and their router, and is that router's [routing.View]. The load of a server is what this
 // client has sent it and not yet got back. Server-side state, such as KV blocks and cache contents, is unknown.
 type targetPool struct {
-	list              []*targetState
-	placement         routing.Placement
-	scheduler         routing.Scheduler // the placement, if it can hold calls and release them later; otherwise nil
-	prompt            *token.Seq        // prompt of the call being routed
-	keys              []token.Key
-	undeclaredReadErr error // set if the router has read an input that it did not declare, see [targetPool.Overlap]
+	list      []*targetState
+	placement routing.Placement
+	scheduler routing.Scheduler // the placement, if it can hold calls and release them later; otherwise nil
+	prompt    *token.Seq        // prompt of the call being routed
+	keys      []token.Key
+
+	// undeclaredReadErr is set if the router has read an input that it did not declare; see [targetPool.Overlap].
+	undeclaredReadErr error
 
 	mode        string // router mode
 	loadAlpha   float64
@@ -48,21 +50,16 @@ func newTargetPool(servers []*probe.Capabilities, s routing.Settings, p routing.
 	t.scheduler, _ = p.(routing.Scheduler)
 	for i, server := range servers {
 		t.list = append(t.list, &targetState{url: server.URL})
-		t.placement.Topology(
-			routing.Change{State: routing.Ready, Worker: int32(i), Targets: []int32{int32(i)}},
-			0,
-			nil,
-		)
+		t.placement.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: []int32{int32(i)}}, 0, nil)
 	}
 	t.placement.Settled(0, nil)
 	return t
 }
 
-// place asks the router about a call. Only a [routing.Scheduler] may hold it.
+// place asks the router about a call. Only a [routing.Scheduler] may hold the call back.
 func (t *targetPool) place(call *activeCall, nowMs float64) (choice routing.Choice, held bool, err error) {
 	node := call.node
 	t.prompt, t.keys = tasks.SaltedPrompt(node), nil
-
 	// Without a recorded prompt, the server gets made-up tokens that no other prompt has.
 	if t.prompt == nil {
 		t.prompt = trace.PrivatePrompt(node.ID, int(node.InputTokens))
@@ -141,7 +138,6 @@ func (t *targetPool) newDecision(r *routing.Request, id string, nowMs float64) *
 	decision.ChooseBucket(routing.BucketChoice{}, -1)
 
 	decision.SeeInstances(t, t.loadAlpha)
-
 	// A client cannot see queues, so the log shows all open calls as running.
 	for i := range decision.Instances {
 		decision.Instances[i].Running = int32(t.list[i].numOpen)
@@ -242,8 +238,8 @@ func (t *targetPool) Overlap() []int32 {
 	return make([]int32, len(t.list))
 }
 
-// Prefix and the following methods would tell of the servers' state. A router that needs it is refused before the
-// replay; see [unobservableInputs].
+// Prefix and the following methods are stubs for server-side state. A router that needs such state is refused before
+// the replay; see [unobservableInputs].
 func (t *targetPool) Prefix() []int32                 { return make([]int32, len(t.list)) }
 func (t *targetPool) Predicted() int32                { return 0 }
 func (t *targetPool) Resident(int, *token.Seq) int    { return 0 }
@@ -261,7 +257,7 @@ func commonHeader(extra http.Header, key string) http.Header {
 	return h
 }
 
-// secretsOf returns the user-supplied header values, any of which may be a credential.
+// secretsOf returns the API key and the user-supplied header values, any of which may be a credential.
 func secretsOf(extra http.Header, key string) []string {
 	secrets := []string{key}
 	for _, values := range extra {

@@ -23,7 +23,6 @@ func (t queuedTimer) Before(b queuedTimer) bool {
 	return t.atMs < b.atMs || (t.atMs == b.atMs && t.order < b.order)
 }
 
-// add schedules do at atMs.
 func (q *timerQueue) add(atMs float64, do func()) {
 	q.numAdded++
 	q.items.Push(queuedTimer{atMs, q.numAdded, do})
@@ -37,7 +36,6 @@ func (q *timerQueue) nextMs() float64 {
 	return q.items[0].atMs
 }
 
-// fireDue fires the timers that are due.
 func (q *timerQueue) fireDue(nowMs float64) {
 	for len(q.items) > 0 && q.items[0].atMs <= nowMs {
 		q.items.Pop().do()

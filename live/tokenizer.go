@@ -70,9 +70,9 @@ func textsOf(recorded gjson.Result) (texts []string) {
 	return texts
 }
 
-// checkTokenizer checks some recorded prompts against each server's tokenizer. A mismatch is an error with tokens:
-// exact, and otherwise gives a note and is reported by [Replay.TokenizerMismatch]. If the model name differs and no
-// check is possible, the results carry a finding.
+// checkTokenizer checks some recorded prompts against each server's tokenizer. With --tokens exact, a mismatch is an
+// error. Otherwise it gives a note and is reported by [Replay.TokenizerMismatch]. If exact tokens are wanted, the model
+// name differs and no check is possible, the results carry a finding.
 func (r *Replay) checkTokenizer(ctx context.Context) error {
 	if r.sendsText() {
 		return nil
@@ -109,10 +109,10 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 	return nil
 }
 
-// matchesTokenizer reports whether the server's tokenizer could have produced the prompt's ids. The ids, as the server
+// matchesTokenizer asks the server whether its tokenizer could have produced the prompt's ids. The ids, as the server
 // decodes them, must contain one of the recorded lines. If the server's model has another name than the recorded one
-// (renamed), encoding the decoded text again must also give nearly the same ids. That second test needs no recorded
-// text, so it works for redacted recordings. checked is false if no test was possible.
+// (modelDiffers), encoding the decoded text again must also give nearly the same ids. That second test needs no
+// recorded text, so it works for redacted recordings. If no test was possible, checked is false and matches is true.
 func (s *promptSample) matchesTokenizer(
 	ctx context.Context, p *probe.Prober, c *probe.Capabilities, modelDiffers bool,
 ) (matches, checked bool) {

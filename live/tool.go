@@ -51,7 +51,6 @@ func (s *Settings) toolCommand(n *trace.Node) string {
 	return s.ToolCommands[anyTool]
 }
 
-// executesTool reports whether n is a tool that the replay executes.
 func (s *Settings) executesTool(n *trace.Node) bool { return s.toolCommand(n) != "" }
 
 // checkTools rejects commands for tools that are not in the trace, and lists the tools without a
@@ -100,8 +99,7 @@ func (r *ToolRuns) add(line *toolLine, stopped bool) {
 	}
 
 	r.Failed++
-	example := fmt.Sprintf("%s: %s",
-		line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
+	example := fmt.Sprintf("%s: %s", line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
 	if r.Such == "" || example < r.Such { // keep the smallest, so that the example does not depend on timing
 		r.Such = example
 	}

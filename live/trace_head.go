@@ -9,8 +9,8 @@ type traceHead struct {
 	report   trace.Report
 }
 
-// newTraceHead returns the first tasks of t. It reads them to count their calls; the rest of the report stays that of
-// t.
+// newTraceHead returns the first maxTasks tasks of t. It reads them to count their calls, and copies the rest of the
+// report from t.
 func newTraceHead(t trace.Trace, maxTasks int) (*traceHead, error) {
 	head := &traceHead{t, maxTasks, *t.Report()}
 	head.report.Calls = 0

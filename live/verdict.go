@@ -40,7 +40,8 @@ type Fidelity struct {
 // TextPrompts sums the prompt lengths of the completed calls that were sent as text.
 type TextPrompts struct {
 	Calls int `json:"calls"`
-	// The other fields cover only the calls for which the server reported a prompt length.
+	// The other fields cover only the calls for which the server reported a prompt length. Planned sums the lengths in
+	// the trace, Counted sums the server's counts, and Largest is the largest difference in one call.
 	Planned int64 `json:"tokens_planned"`
 	Counted int64 `json:"tokens_counted"`
 	Largest int32 `json:"largest_difference"`
@@ -60,8 +61,7 @@ func (t *TextPrompts) String() string {
 		return "the server did not count their tokens"
 	}
 	return fmt.Sprintf("the server counted %d tokens where the trace has %d (%+.1f %%, at most %d in a call)",
-		t.Counted, t.Planned,
-		100*float64(t.Counted-t.Planned)/float64(t.Planned), t.Largest)
+		t.Counted, t.Planned, 100*float64(t.Counted-t.Planned)/float64(t.Planned), t.Largest)
 }
 
 // Unfaithful is a call whose response differs from the recording.
@@ -145,12 +145,12 @@ type Lag struct {
 	P90      number `json:"p90_ms"`
 	P99      number `json:"p99_ms"`
 	Max      number `json:"max_ms"`
-	Degraded bool   `json:"degraded"` // p99 above DegradedMs, or 1 % of the calls stalled
+	Degraded bool   `json:"degraded"` // p99 above DegradedMs, or at least 1 % of the calls stalled
 	// LimitMs is Settings.MaxLagMs; Late counts the calls that were sent later than that.
 	LimitMs float64 `json:"limit_ms,omitempty"`
 	Late    int     `json:"late,omitempty"`
-	// StallMs is the longest time in which the client did not run while a call was open. Stalled counts the
-	// calls in which that exceeded LimitMs, or 100 ms without a limit.
+	// StallMs is the longest time in which the client got no CPU while a call was open. Stalled counts the calls with a
+	// stall longer than LimitMs, or than 100 ms if there is no limit.
 	StallMs float64 `json:"stall_ms,omitempty"`
 	Stalled int     `json:"stalled,omitempty"`
 	// PolicyMs is the total time for which the client waited for a policy program.
@@ -178,8 +178,7 @@ func lagOf(lags, stalls []float64, limitMs float64) Lag {
 	}
 	lag.LimitMs = limitMs
 	if limitMs > 0 {
-		lag.Late = len(lags) -
-			sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
+		lag.Late = len(lags) - sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
 	}
 
 	for _, ms := range stalls {

@@ -50,8 +50,8 @@ func prefixesOf(c *force.Call) (prefixes []prefixHash) {
 
 // sentPrefixes tracks which prefixes were sent more than once. It is safe for concurrent use.
 //
-// Most prompts soon differ from all others. So only the first new prefix of a call gets an entry, and each longer one
-// when a second call reaches it. That keeps a long run's memory small.
+// Most prompts soon differ from all others. So only the first new prefix of a call gets a map entry at once, and each
+// longer prefix gets one when a second call has sent the prefix before it. That keeps a long run's memory small.
 type sentPrefixes struct {
 	mu     sync.Mutex
 	byHash map[uint64]sentPrefix

@@ -2,12 +2,12 @@ package metrics
 
 import "slices"
 
-// Bursts records a request's speculative decoding. The first token of each burst is part of a run
-// like any other token; the rest follow it with gaps of 0.
+// Bursts records a request's speculative decoding. A burst is the output of one pass. Its first token is part of a
+// token run like any other token; the extra tokens follow with gaps of 0.
 type Bursts struct {
 	Verifications, Drafted, Accepted int32
-	// Sizes are the output tokens of each pass, once the row has ended, if the ledger
-	// keeps tokens.
+	// Sizes holds the number of output tokens of each pass. It is filled in when the row ends, under
+	// [Ledger].KeepTokens.
 	Sizes []int32
 
 	extraTokens        int32 // tokens after the first of each burst
@@ -36,8 +36,9 @@ func (r *Row) Burst(pass int, n, drafted, accepted int32, log *PassLog, keepToke
 	}
 }
 
-// BurstsEvery is [Row.Burst] for several passes, stride apart, whose total output is tokens. Each pass has verified
-// drafts draft tokens and output those that it accepted. The row must have had a token, and must not keep token times.
+// BurstsEvery is like [Row.Burst] for a series of passes that starts at pass first and steps by stride. tokens is their
+// total output, and drafts is the number of draft tokens that each pass verified. Every accepted draft must have been
+// output. The row must already have a token, and must not keep token times.
 func (r *Row) BurstsEvery(first int, stride, passes, tokens, drafts int32, log *PassLog) {
 	if b := r.Bursts; drafts > 0 {
 		b.Verifications += passes
@@ -63,7 +64,7 @@ func (r *Row) BurstsEvery(first int, stride, passes, tokens, drafts int32, log *
 	}
 }
 
-// beginBurst records the first token of a burst.
+// beginBurst records the first token of a burst, extending the row's last run if the passes are consecutive.
 func (r *Row) beginBurst(pass int, log *PassLog) {
 	if r.lastRun.numTokens > 0 && r.lastRun.firstPass+int(r.lastRun.numTokens) == pass {
 		r.lastRun.numTokens++
@@ -115,7 +116,6 @@ func (r *Row) resolveBursts(status Status, log *PassLog, gaps *Gaps, keepTokens 
 	b.extraTokens, b.extraPasses = 0, nil
 }
 
-// fillBurstSizes sets Bursts.Sizes.
 func (r *Row) fillBurstSizes() {
 	b, lastPass := r.Bursts, -1
 	r.Runs(func(from int, n int32) {
@@ -128,13 +128,13 @@ func (r *Row) fillBurstSizes() {
 	})
 }
 
-// addContinued adds one continued token to a pass.
+// addContinued counts one more request that got a token in both this pass and the previous one.
 func (l *PassLog) addContinued(pass int) {
 	i := uint(pass - l.basePass)
 	l.chunks[i/logChunkLen].numContinued[i%logChunkLen]++
 }
 
-// addZeros adds n gaps between tokens of one pass. A window counts them all at atMs.
+// addZeros adds n gaps of 0 ms, which separate the tokens of a burst. For the measurement window, they all end at atMs.
 func (g *Gaps) addZeros(n int32, atMs float64) {
 	g.nonAdjacent.gap.Merge(Moments{N: int64(n)})
 	g.gapsMs, g.endsMs = append(g.gapsMs, 0), append(g.endsMs, atMs)

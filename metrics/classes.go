@@ -16,12 +16,12 @@ type ClassSummary struct {
 	Name                string // "" for the requests without a class
 	Requests, Completed int64  // offered in the whole run
 	Measured            Measurement
-	SLA                 *SLA    // the bounds that apply to it; nil if the run has none
-	GoodRate            float64 // requests within them per second of the measurement; NaN without an SLA
+	SLA                 *SLA    // the bounds for this class; nil if the run has none
+	GoodRate            float64 // requests within the SLA per measured second; NaN without one
 	TTFT, TPOT, E2E     Distribution
 }
 
-// ClassName formats the name of a class for people.
+// ClassName formats the name of a class for display.
 func ClassName(name string) string { return cmp.Or(human.Printable(name), "(no class)") }
 
 // MarshalJSON implements [json.Marshaler].
@@ -45,7 +45,6 @@ func (c *ClassSummary) fields() []jsonField {
 		c.E2E.fields("e2e_latency", "_ms"))
 }
 
-// classTally accumulates the requests of one class.
 type classTally struct {
 	windowTally
 	samples                  *groupTally
@@ -65,7 +64,7 @@ func (t *Tally) initClasses() {
 	}
 }
 
-// classOf returns the class of a row, or nil in a run without classes.
+// classOf returns the tally of a row's class, or nil in a run without classes. Unlisted classes share the tally of "".
 func (t *Tally) classOf(r *Row) *classTally {
 	if t.classes == nil {
 		return nil
@@ -80,10 +79,12 @@ func (c *classTally) countRow(r *Row) {
 	}
 }
 
-// fillClasses sets s.PerClass. The summary must have its measurement.
+// fillClasses sets s.PerClass, and adds a finding for each class whose SLO applies to no measured request. s.Measured
+// must be set.
 //
-// A call that was never released has no row, so a class is charged with as many of them as it can
-// have had. That is exact unless the run also leaves calls out on purpose or repeats the trace.
+// A call that was never released has no row, so its class is unknown. Each class is therefore charged with the largest
+// number of such calls that it could have had. This is exact unless the run also leaves calls out on purpose or repeats
+// the trace.
 func (t *Tally) fillClasses(s *Summary) error {
 	inTrace := int64(0)
 	for _, calls := range t.setup.Classes {

@@ -8,22 +8,22 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// Start counts the measured calls of a closed loop's common start: those that arrived before the last
-// of its simultaneous first calls had a token.
+// Start describes the initial burst of a closed loop whose clients all start at once. It counts the measured calls that
+// arrived before every client's first call had a token.
 type Start struct {
-	UntilS float64 `json:"until_s"` // when the last of them ended
+	UntilS float64 `json:"until_s"` // when the last of these calls ended
 	Calls  int64   `json:"calls"`
 	Missed int64   `json:"missed"`
 	// Attainment is that of all other measured calls, or nil without any.
 	Attainment *float64 `json:"attainment_after"`
 }
 
-// startTracker follows the start of a run in its rows, which come in order of arrival.
+// startTracker collects the counts of a [Start]. Rows must come in order of arrival.
 type startTracker struct {
 	firstArrivalMs, allServedMs float64
 	simultaneousCalls           int // calls that arrived at firstArrivalMs
 	calls, missedCalls          int64
-	endMs                       float64 // the latest end of these calls
+	endMs                       float64 // the latest end of a counted call
 }
 
 // observe extends the common start to the first token of a row that arrived with the first call.
@@ -40,7 +40,7 @@ func (t *startTracker) observe(r *Row) {
 	t.allServedMs = max(t.allServedMs, servedMs)
 }
 
-// countCall records a measured call that has completed.
+// countCall counts a measured, completed call if it arrived during the common start.
 func (t *startTracker) countCall(r *Row, good bool) {
 	if r.ArrivalMs >= t.allServedMs {
 		return
@@ -52,15 +52,12 @@ func (t *startTracker) countCall(r *Row, good bool) {
 	}
 }
 
-// DescribeStart adds the common start of a closed loop to a summary that has its Load, and a finding
-// if the SLA is missed because of it.
+// DescribeStart sets s.Load.Start for a closed loop with an SLA, and adds a finding if the common start is why the SLA
+// is missed. Call it after [Summary.SetLoad].
 func (t *Tally) DescribeStart(s *Summary) {
 	tracker, m := &t.commonStart, &s.Measured
-	if s.Load == nil ||
-		s.Load.PeakTasks == nil ||
-		t.setup.SLA == nil ||
-		tracker.simultaneousCalls < 2 ||
-		tracker.calls == 0 {
+	if s.Load == nil || s.Load.PeakTasks == nil || t.setup.SLA == nil ||
+		tracker.simultaneousCalls < 2 || tracker.calls == 0 {
 		return
 	}
 

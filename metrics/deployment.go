@@ -14,7 +14,7 @@ type Deployment struct {
 	PipelineParallel      int    `json:"pipeline_parallel_size"`
 	ExpertParallel        int    `json:"expert_parallel_size"`
 	DecodeContextParallel int    `json:"decode_context_parallel_size,omitempty"` // 0 means 1
-	Layout                string `json:"layout"`                                 // these sizes for people, such as DP8 EP8
+	Layout                string `json:"layout"`                                 // these sizes for display, such as DP8 EP8
 
 	Engine    string `json:"engine,omitempty"`  // such as vllm
 	Weights   string `json:"weights,omitempty"` // their number formats; "" without a named model
@@ -30,28 +30,31 @@ type Deployment struct {
 	MemoryShare  float64 `json:"gpu_memory_utilization,omitempty"` // 0 unless it sizes the KV cache
 	KVCacheDtype string  `json:"kv_cache_dtype,omitempty"`         // "" without a named model
 
-	// CacheTokens is what the KV cache of one rank holds. It is 0 for a model with sliding windows or
-	// states, and in a summary that was read.
+	// CacheTokens is the capacity of one rank's KV cache. It is 0 for a model with sliding windows or recurrent states,
+	// and in a summary read from JSON.
 	CacheTokens int64 `json:"-"`
-	// Tiered is set if there is a cache tier below GPU memory. It is false in a summary that was read.
+	// Tiered is set if there is a cache tier below GPU memory. It is false in a summary read from JSON.
 	Tiered bool `json:"-"`
 
-	Correction float64 `json:"correction,omitempty"` // the factor on its passes from reprise fit; 0 if none applies
-	// CorrectionTerms further multiply the lightest pass, decode work and prefill. They are 0 if the correction has none.
+	// Correction is the factor from reprise fit that scales the pool's pass times, or 0 if none applies.
+	Correction float64 `json:"correction,omitempty"`
+	// CorrectionTerms are further factors for the lightest pass, for decode work and for prefill. They are 0 if the
+	// correction has none.
 	CorrectionTerms [3]float64 `json:"correction_terms,omitzero"`
-	// CorrectionAssumed is set if that factor was measured on another GPU or engine.
+	// CorrectionAssumed is set if Correction was measured on another GPU or engine.
 	CorrectionAssumed bool `json:"correction_assumed,omitempty"`
-	// CacheOrigin is "measured" if the server of that fit reported the KV cache, and "extrapolated" under other settings.
+	// CacheOrigin is "measured" if the KV cache size was reported by the server that reprise fit measured, and
+	// "extrapolated" if that size was adapted to other settings.
 	CacheOrigin string `json:"cache_origin,omitempty"`
-	// CalibratedAs names the engine whose published measurements correct its passes; "" if none do.
+	// CalibratedAs names the engine whose published measurements calibrate the pool's pass times; "" if there is none.
 	CalibratedAs string `json:"calibrated_as,omitempty"`
 	// LinkStated is set if a GPU file replaces the PCIe link that the catalogue assumes for this GPU.
 	LinkStated bool `json:"link_stated,omitempty"`
 
 	Memory *Memory `json:"memory,omitempty"`      // nil without a named GPU and model
-	Holds  *Holds  `json:"cache_holds,omitempty"` // nil also without a completed request
-	// ContextThatFits is a context with which vLLM would start, if the KV cache is too small for the present one.
-	// It is a multiple of 1,024, and leaves 1 GB of an estimated cache spare.
+	Holds  *Holds  `json:"cache_holds,omitempty"` // nil without Memory or without a completed request
+	// ContextThatFits is a context length with which vLLM would start, if the KV cache is too small for the configured
+	// length. It is a multiple of 1,024, and leaves 1 GB spare if the cache size is an estimate.
 	ContextThatFits int `json:"context_that_fits,omitempty"`
 }
 
@@ -88,5 +91,5 @@ type Memory struct {
 type Holds struct {
 	Tokens   int `json:"request_tokens"`
 	PerRank  int `json:"per_rank"`
-	Requests int `json:"requests"` // in all ranks of the pool's first instances
+	Requests int `json:"requests"` // over all ranks of the pool's initial instances
 }

@@ -12,8 +12,7 @@ import (
 
 // addFindings adds the findings that follow from the rows alone, in simulations and on real servers.
 func (t *Tally) addFindings(s *Summary, uses []Use) {
-	s.Accounting.addFindings(t.inWindow.profile != nil,
-		t.setup.SLA != nil, s.LatencyModel == Measured, &s.Findings)
+	s.Accounting.addFindings(t.inWindow.profile != nil, t.setup.SLA != nil, s.LatencyModel == Measured, &s.Findings)
 	t.quarters.addToSummary(s, t.setup.ClosedLoop)
 	for from, to := range poolRanges(uses) {
 		if s.isImbalanced(s.PerInstance[from:to], uses[from:to]) {
@@ -24,13 +23,11 @@ func (t *Tally) addFindings(s *Summary, uses []Use) {
 	s.warnOfIdleBuckets()
 }
 
-// poolRanges yields where the instances of each pool begin and end.
+// poolRanges yields the index range in uses of each pool's instances.
 func poolRanges(uses []Use) iter.Seq2[int, int] {
 	return func(yield func(from, to int) bool) {
 		for from, to := 0, 1; from < len(uses); to++ {
-			if to == len(uses) ||
-				uses[to].Bucket != uses[from].Bucket ||
-				uses[to].Pool != uses[from].Pool {
+			if to == len(uses) || uses[to].Bucket != uses[from].Bucket || uses[to].Pool != uses[from].Pool {
 				if !yield(from, to) {
 					return
 				}
@@ -64,7 +61,8 @@ var remedies = map[Reason]any{
 	TooManyImages: "raise the server's --limit-mm-per-prompt, or under SGLang --limit-mm-data-per-request",
 }
 
-// longerContextAdvice says how to raise the context length. No key changes that of a real server.
+// longerContextAdvice says how to raise the context length. For a real server it names the server's flags, because no
+// configuration key has an effect there.
 func longerContextAdvice(isMeasured bool) advice.Advice {
 	const key = "engine.max_model_len"
 	if isMeasured {
@@ -73,8 +71,9 @@ func longerContextAdvice(isMeasured bool) advice.Advice {
 	return advice.On(key, "raise %s", key)
 }
 
-// addFindings reports the requests that the latencies leave out or that were cut short. A timed run has a [Profile],
-// which ends it on purpose. A run with an SLO counts lost requests as misses.
+// addFindings reports the requests that the latencies leave out or that were cut short. timed means that a [Profile]
+// ended the run on purpose, and isMeasured that it ran on real servers. With an SLO, lost requests already count as
+// misses, so a few of them need only a note.
 func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findings) {
 	weightOfLost := func(lost int64) Weight {
 		if !hasSLO {
@@ -94,10 +93,8 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
 		findings.AddAtMost(weightOfLost(a.Rejected), "rejected",
 			"%d of %s were rejected%s, and the latencies cover only the others: %s.",
-			a.Rejected,
-			human.Plural(a.Offered, "request"),
-			formatReasonsWith(reasontext.Of, reasons, a.Rejected),
-			remedy(reasons))
+			a.Rejected, human.Plural(a.Offered, "request"),
+			formatReasonsWith(reasontext.Of, reasons, a.Rejected), remedy(reasons))
 	}
 
 	// Requests that the user left out on purpose are not lost, and an interruption has its own finding.
@@ -120,19 +117,19 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
 		findings.AddAtMost(WeightOfShare(n, a.Completed), "clipped",
 			"%d of %s were cut short at the context length, which makes them faster: %s.",
-			n, human.Plural(a.Completed, "output"),
-			longerContextAdvice(isMeasured))
+			n, human.Plural(a.Completed, "output"), longerContextAdvice(isMeasured))
 	}
 }
 
-// An instance or bucket is idle beside a busy one if it has less than idleFraction of that one's work.
+// An instance or bucket counts as idle if the busiest one is busy by these thresholds, and it has less than
+// idleFraction of the busiest one's work.
 const (
 	busyUtilization = 0.5 // fraction of a bucket's time
-	// busyRequests is the mean number of requests in a busy instance. Below it, routers that follow the
-	// load rightly leave instances unused.
+	// busyRequests is the mean number of requests in flight from which an instance counts as busy. At lower loads, it
+	// is normal for load-aware routers to leave instances unused.
 	busyRequests = 2
 	idleFraction = 0.1
-	// minRequestsPerInstance is the mean number of requests per instance below which chance leaves some without.
+	// With fewer than minRequestsPerInstance requests per instance on average, some instances are idle by chance.
 	minRequestsPerInstance = 5
 )
 
@@ -150,8 +147,8 @@ func (s *Summary) longLivedInstances(
 	return instances, rates
 }
 
-// isImbalanced reports whether some long-lived instance of a pool got under half the requests of the busiest, and
-// had under a tenth of its TTFT. It leaves those without requests to warnOfIdleInstances.
+// isImbalanced reports whether some long-lived instance of a pool had under half the request rate and under a tenth of
+// the mean TTFT of the busiest instance. Instances without requests are left to warnOfIdleInstances.
 func (s *Summary) isImbalanced(pool []InstanceSummary, uses []Use) bool {
 	instances, rates := s.longLivedInstances(pool, uses)
 	if len(rates) < 2 {
@@ -218,10 +215,8 @@ func (s *Summary) warnOfIdleBuckets() {
 			s.Accounting.Offered >= minRequestsPerInstance*int64(len(s.PerInstance)) {
 			s.Findings.Add("idle_instances",
 				"Bucket %s, with %s, was busy for %s of the time and another for %s: move instances or the border between them.",
-				b.Name,
-				human.Plural(b.Instances, "instance"),
-				human.Percent(b.Utilisation),
-				human.Percent(maxUtilization))
+				b.Name, human.Plural(b.Instances, "instance"),
+				human.Percent(b.Utilisation), human.Percent(maxUtilization))
 		}
 	}
 }

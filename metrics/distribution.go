@@ -26,10 +26,9 @@ type Latencies struct {
 	Rate Distribution // output tokens per second as one user sees them: 1000 / gap for every gap above 0
 }
 
-// percentileLevels are the percentiles of a Distribution, in its order.
+// percentileLevels are the percentiles of a Distribution, in the order of its fields.
 var percentileLevels = [...]float64{50, 75, 90, 95, 99}
 
-// emptyDistribution returns the distribution of no samples.
 func emptyDistribution() Distribution {
 	nan := math.NaN()
 	return Distribution{0, nan, nan, nan, nan, nan, nan, nan, nan, nan}
@@ -133,7 +132,6 @@ func (d *Distribution) setPercentiles(values []float64) {
 	d.P99 = values[4]
 }
 
-// countSamples returns the number of samples in some columns.
 func countSamples(columns []*column.Column) (n int64) {
 	for _, c := range columns {
 		n += c.Len()

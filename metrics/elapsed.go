@@ -25,7 +25,7 @@ type Elapsed struct {
 // [Measurement]) counts as infinitely slow. A percentile that falls among those requests is +Inf.
 type Percentiles [len(percentileLevels)]float64
 
-// elapsedMetrics computes the metrics from a summary that has its totals.
+// elapsedMetrics computes s.Elapsed. The accounting, goodput and latencies of s must be filled in.
 func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
 	inWindow := &t.inWindow
 	perSecond := func(n int64) float64 {
@@ -51,7 +51,8 @@ func (t *Tally) elapsedMetrics(s *Summary) (e *Elapsed, err error) {
 	return e, cmp.Or(errs[:]...)
 }
 
-// percentilesWithLost ranks the lost requests after the samples of d.
+// percentilesWithLost returns the percentiles of a metric with the lost requests counted as infinitely slow. d is the
+// metric's distribution without them.
 func (t *Tally) percentilesWithLost(metric int, d *Distribution) (Percentiles, error) {
 	percentiles := Percentiles{d.Median, d.P75, d.P90, d.P95, d.P99}
 	numLost := t.inWindow.Lost

@@ -2,7 +2,7 @@ package metrics
 
 import "fmt"
 
-// Speculation sums up the verifications of a run.
+// Speculation holds a run's totals of speculative decoding.
 type Speculation struct {
 	Verifications int64 `json:"verifications"`
 	Drafted       int64 `json:"drafted_tokens"`
@@ -20,8 +20,8 @@ func (s *Speculation) add(b *Bursts) {
 type RankWait struct {
 	Ms    float64 `json:"total_ms"` // over all ranks and steps
 	Share float64 `json:"share"`    // fraction of ranks × time in steps
-	// InStepRate is the output tokens per second with equal requests that start together, as in a benchmark. It is
-	// 0 unless the ranks mostly wait in a closed loop of assumed traffic.
+	// InStepRate is the output tokens per second that equal requests would give if they started together, as in a
+	// benchmark. It is set only for a closed loop of synthetic traffic in which the ranks mostly wait.
 	InStepRate float64 `json:"in_step_output_tok_s,omitempty"`
 }
 

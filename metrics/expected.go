@@ -1,7 +1,7 @@
 package metrics
 
-// Expected holds what real servers show in 8 of 10 cases, in place of the means of a simulation. A metric
-// without a known range is nil.
+// Expected holds, for the means that a simulation predicts, the ranges in which real servers fall in 8 of 10 cases. A
+// metric without a known range is nil.
 type Expected struct {
 	TTFT   *Interval `json:"mean_ttft_ms,omitempty"`
 	TPOT   *Interval `json:"mean_tpot_ms,omitempty"`
@@ -9,7 +9,7 @@ type Expected struct {
 	// NearCapacity reports that the error of the latency model decides whether the fleet keeps up. No range
 	// applies then.
 	NearCapacity bool `json:"near_capacity,omitempty"`
-	// Unchecked reports that this may be so, and that no second run has tested it.
+	// Unchecked reports that the fleet may be near its capacity, and that no second run has tested this.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 

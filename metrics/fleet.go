@@ -50,7 +50,7 @@ type PoolSize struct {
 	Ready    int     `json:"ready"`
 	Starting int     `json:"starting"`
 	Draining int     `json:"draining"`
-	Failed   int     `json:"failed,omitempty"` // dead for good in a pool that does not scale, and still paid for
+	Failed   int     `json:"failed,omitempty"` // permanently dead in a fixed-size pool, but still billed
 }
 
 // Paid returns the number of instances that cost money.
@@ -70,13 +70,13 @@ type Faults struct {
 	// again elsewhere. A request that was still queued adds none.
 	RecomputedTokens int64 `json:"recomputed_tokens"`
 
-	// The p99 TTFT of requests that waited for their first token at some time in the minute
-	// after a scheduled fault, and of the others that arrived in the minute before one.
+	// P99TTFTAfterMs covers the requests that were waiting for their first token at any time in the minute after a
+	// scheduled fault. P99TTFTBeforeMs covers the other requests that arrived in the minute before a fault.
 	P99TTFTAfterMs  *float64 `json:"p99_ttft_after_ms"`
 	P99TTFTBeforeMs *float64 `json:"p99_ttft_before_ms"`
 }
 
-// fleetRows returns the lines on a fleet that changed, and on its faults.
+// fleetRows returns the table rows on scaling, if the fleet's size changed, and on injected faults.
 func fleetRows(run *Summary) (rows [][2]string) {
 	scaling, faults := run.Scaling, run.Faults
 	if scaling != nil && scaling.Min < scaling.Max {
@@ -91,7 +91,6 @@ func fleetRows(run *Summary) (rows [][2]string) {
 	return rows
 }
 
-// formatCost formats the GPU time and its price.
 func (s *Scaling) formatCost() string {
 	line := formatNumber(s.GPUHours) + " GPU-hours"
 	if s.USD != nil {

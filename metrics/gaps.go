@@ -32,7 +32,8 @@ type gapRun struct{ n, weight int32 }
 // Add is [Gaps.AddAt] for a run without a [Window].
 func (g *Gaps) Add(gapMs float64) { g.AddAt(gapMs, 0) }
 
-// AddAt adds one gap, in ms, that ends at atMs between tokens that are not from adjacent passes.
+// AddAt adds one gap that ends at atMs. It is for tokens that are not from adjacent passes, whose gaps a [PassLog]
+// lacks.
 func (g *Gaps) AddAt(gapMs, atMs float64) {
 	gapMs = max(0, gapMs)
 	g.nonAdjacent.gap.Add(gapMs)
@@ -43,8 +44,8 @@ func (g *Gaps) AddAt(gapMs, atMs float64) {
 	g.recordWeight(1, 1)
 }
 
-// addStrided is [Gaps.AddAt] for the gap before each token of a strided run. It takes the time of the token
-// before them.
+// addStrided is like [Gaps.AddAt] for the gap before each token of a strided run. lastMs is the time of the token
+// before the run.
 func (g *Gaps) addStrided(lastMs float64, tokens tokenRun, log *PassLog) {
 	offset, n := len(g.gapsMs), int(tokens.numTokens)
 	g.gapsMs = slices.Grow(g.gapsMs, n)[:offset+n]
@@ -66,7 +67,7 @@ func (g *Gaps) addStrided(lastMs float64, tokens tokenRun, log *PassLog) {
 	g.recordWeight(tokens.numTokens, 1)
 }
 
-// Totals returns a copy without the storage of single gaps, which must have been taken.
+// Totals returns a copy that has only the moments. The individual gaps must have been collected by [Tally.Take].
 func (g *Gaps) Totals() *Gaps { return &Gaps{adjacent: g.adjacent, nonAdjacent: g.nonAdjacent} }
 
 // Moments describes all gaps so far, in ms.
@@ -114,7 +115,7 @@ type gapSums struct {
 	gapSum, rateSum   float64
 }
 
-// add stores the gaps of consecutive passes in dst, and adds them.
+// add stores the gaps of consecutive passes in dst, and adds each gap to the sums with the given weight.
 func (s *gapSums) add(dst []float64, prevEndMs float64, endsMs []float64, weight int64) {
 	var gapSum, rateSum float64
 	numPositive := len(endsMs)
@@ -145,7 +146,8 @@ func (g *Gaps) recordWeight(n, weight int32) {
 	g.weightRuns = append(g.weightRuns, gapRun{n, weight})
 }
 
-// addAll adds weighted gaps whose sums are known. This second pass over them spares a division for each.
+// addAll merges weighted gaps, whose sums are s, into m. With the means known, a second scan gives the variances
+// without the division per sample that [Moments.Add] needs.
 func (m *gapMoments) addAll(s gapSums, values []float64, runs []gapRun) {
 	if s.numGaps == 0 {
 		return
@@ -171,7 +173,6 @@ func (m *gapMoments) addAll(s gapSums, values []float64, runs []gapRun) {
 	m.rate.Merge(rate)
 }
 
-// merge adds the samples of o.
 func (m *gapMoments) merge(o gapMoments) {
 	m.gap.Merge(o.gap)
 	m.rate.Merge(o.rate)
@@ -200,8 +201,8 @@ func (g *Gaps) moveTo(c *column.Column, window *measureWindow) (err error) {
 	return err
 }
 
-// Inherit takes over the larger storage of gaps that have been collected, so that many instances need only
-// one large buffer. from may be nil.
+// Inherit swaps buffers with from if those of from are empty and larger, so that many instances need only one large
+// buffer. g keeps its gaps. from may be nil.
 func (g *Gaps) Inherit(from *Gaps) {
 	if from != nil && len(from.gapsMs) == 0 && cap(from.gapsMs) > cap(g.gapsMs) {
 		g.gapsMs, from.gapsMs = append(from.gapsMs, g.gapsMs...), g.gapsMs[:0]
@@ -216,8 +217,8 @@ func (g *Gaps) Discard() {
 	g.weightRuns = g.weightRuns[:0]
 }
 
-// columnGapMoments describes the gaps in some columns. The result does not depend on their order, which
-// follows from when they were collected.
+// columnGapMoments computes the moments of the gaps in the columns. The order of the gaps depends on when they were
+// collected, so it uses fixed-point sums, which do not depend on order.
 func columnGapMoments(columns []*column.Column) (m gapMoments, err error) {
 	var gaps, rates, gapSquares, rateSquares fixedSum
 	sum := func(values []float64, weight int64) {

@@ -39,10 +39,9 @@ type groupTally struct {
 
 	handoffs               handoffTally
 	tiers                  tierSums
-	numWithHome, numAtHome int64 // requests whose length has a home bucket, and those whose home is this one
+	numWithHome, numAtHome int64 // requests whose length fits some bucket, and this bucket
 }
 
-// instanceCounts holds the counters of one instance.
 type instanceCounts struct {
 	requests, completed, rejected int64
 	inputTokens, outputTokens     int64 // tokens of completed requests
@@ -72,7 +71,7 @@ func newGroupTally(s *column.Spill) *groupTally {
 	return g
 }
 
-// countsFor returns the counts of an instance.
+// countsFor returns the counts of an instance, or unplacedCounts if instance is negative.
 func (g *groupTally) countsFor(instance int32) *instanceCounts {
 	if instance < 0 {
 		return &g.unplacedCounts
@@ -115,7 +114,7 @@ func (g *groupTally) countRow(r *Row) {
 	}
 }
 
-// addSamples keeps the samples of a completed row.
+// addSamples stores the samples of a completed row, skipping NaN.
 func (g *groupTally) addSamples(instance int32, samples [numRequestMetrics]float64) error {
 	if !math.IsNaN(samples[ttftMetric]) {
 		c := g.countsFor(instance)
@@ -135,7 +134,7 @@ func (g *groupTally) addSamples(instance int32, samples [numRequestMetrics]float
 	return nil
 }
 
-// totalCounts sums the counts of all instances.
+// totalCounts sums the counts of all instances and the unplaced requests. It omits the TTFT fields.
 func (g *groupTally) totalCounts() instanceCounts {
 	sum := g.unplacedCounts
 	for _, c := range g.instances {

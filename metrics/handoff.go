@@ -29,10 +29,10 @@ type Handoff struct {
 	PrefillCachedMax   int32 // largest cache hit in the prefill pool, in tokens
 	DecodeCachedMax    int32
 
-	// PrefillAlone: no other request was on the prefill instance. It is only set for a scaling policy.
+	// PrefillAlone reports that no other request was on the prefill instance. It is only set for a scaling policy.
 	PrefillAlone bool
 
-	// Pending keeps an ended row in the [Ledger]: its source is not released yet.
+	// Pending keeps an ended row in the [Ledger] until the prefill rank has released the request's blocks.
 	Pending bool
 }
 

@@ -65,15 +65,15 @@ func (s *Summary) attainmentClaims() (claims []attainmentClaim) {
 // attainmentTolerance is the rounding error by which an attainment may fall short of the fraction that an SLO requires.
 const attainmentTolerance = 1e-12
 
-// Headline returns the first line of a run, on a screen and in a report. It is "" if the run shows nothing, or if it has
-// no SLO and a void finding speaks for it.
+// Headline returns the sentence that opens a run's printed summary or report. It is "" if no request was measured, or
+// if the run has a void finding and no SLO.
 func (s *Summary) Headline() string {
 	sentence, _ := headline(s)
 	return sentence
 }
 
-// headline returns the answer of a run, which has the attainment that decides if there is an SLO, and the
-// rows with the other attainments.
+// headline returns the sentence of [Summary.Headline] and table rows for the attainments that it omits. With an SLO,
+// the sentence gives the lowest attainment that must meet the SLO.
 func headline(s *Summary) (sentence string, rows [][2]string) {
 	claims := s.attainmentClaims()
 	if claims == nil {
@@ -104,7 +104,8 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	minAttainment := s.Goodput.SLA.Share()
 	required := fmt.Sprintf(" It requires %.6g %%.", 100*minAttainment)
 	switch {
-	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil: // a void finding has opened the screen already
+	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil:
+		// Give no verdict if there is none, or if a void finding, which is printed first, invalidates it.
 		sentence = attained + "."
 	case *s.Meets && s.Logged.fallsShortOf(minAttainment):
 		logged := s.Logged.Attainment
@@ -121,7 +122,7 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	return sentence, rows
 }
 
-// answersWithJob reports whether the end of a batch job is the answer of the run.
+// answersWithJob reports whether the headline gives the completion time of a batch job.
 func (s *Summary) answersWithJob() bool {
 	return s.Load.IsJob() &&
 		s.Goodput == nil &&

@@ -107,7 +107,8 @@ func unmarshalFields(object []byte, fields []jsonField) error {
 	return nil
 }
 
-// pointer returns the value's pointer, converted to a nullable type if it points to a number.
+// pointer returns the pointer to encode from or decode into. It makes a float64 or int64 nullable, except inside
+// omitIfZero.
 func (f jsonField) pointer() any {
 	switch p := f.value.(type) {
 	case omitIfZero:

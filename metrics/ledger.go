@@ -8,7 +8,8 @@ package metrics
 type Ledger struct {
 	// KeepTokens makes rows keep the time of each token.
 	KeepTokens bool
-	// NoGaps leaves the inter-token latencies uncollected. In a pipeline they cost time for every token.
+	// NoGaps turns off the collection of inter-token latencies, which takes time for every token under pipeline
+	// parallelism.
 	NoGaps bool
 
 	chunks        []*[ledgerChunkLen]Row
@@ -45,8 +46,8 @@ func (l *Ledger) IsOpen(n int32) bool {
 	return n >= l.nextToHandOut && l.Row(n).Status == Open
 }
 
-// HandOut calls visit for the rows that have ended, in order, up to the first one that is open, and
-// removes them. visit must not keep the row.
+// HandOut calls visit for the rows that have ended, in order, and removes them. It stops at the first row that is open
+// or has a pending hand-off. visit must not keep the row.
 func (l *Ledger) HandOut(visit func(row int32, r *Row)) {
 	for l.nextToHandOut < l.nextToOpen {
 		r := l.Row(l.nextToHandOut)
@@ -91,7 +92,7 @@ func (l *Ledger) Held(visit func(r *Row) bool) {
 	}
 }
 
-// allocChunk returns storage for rows, reusing a spare chunk if possible.
+// allocChunk reuses a free chunk if there is one, without clearing its rows.
 func (l *Ledger) allocChunk() *[ledgerChunkLen]Row {
 	if n := len(l.freeChunks); n > 0 {
 		c := l.freeChunks[n-1]

@@ -10,8 +10,8 @@ import (
 // Measured is the LatencyModel of a run on real servers, whose times are not predicted.
 const Measured = "live"
 
-// Outside turns s into the summary of a live run with one bucket, in which metrics that a client
-// cannot observe are undefined. preemptions has each instance's count, or −1 if unknown.
+// Outside limits the summary of a live run to what a client can observe from outside the servers, and marks the other
+// metrics as undefined. s must have one bucket. preemptions has each instance's count, or −1 if unknown.
 func (s *Summary) Outside(preemptions []int64) {
 	nan := math.NaN()
 	s.PrefillFleet = Fleet{WorkerSeconds: nan, GPUs: -1}

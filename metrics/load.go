@@ -11,17 +11,17 @@ import (
 type Load struct {
 	Scale   float64 `json:"scale"` // multiple of the trace's conversations, or of the slots
 	Speedup float64 `json:"speedup"`
-	// These include the scale.
+	// Users, Concurrency and Rate already include Scale.
 	Users       *int     `json:"users"`             // size of a steady population
-	Concurrency *int     `json:"concurrency"`       // slots; with a rate, the most tasks at once
+	Concurrency *int     `json:"concurrency"`       // slots; with Rate, the limit on concurrent tasks
 	Rate        *float64 `json:"rate"`              // random arrivals per second
-	Assumed     *Assumed `json:"assumed,omitempty"` // with it, Rate counts calls
+	Assumed     *Assumed `json:"assumed,omitempty"` // if set, Rate counts calls
 
 	SingleCalls bool `json:"single_calls,omitempty"` // each task is one call
 
 	Tasks     int     `json:"tasks"`                // tasks that started
 	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
-	PeakTasks *int    `json:"peak_tasks,omitempty"` // the most slots of a closed loop that had a task
+	PeakTasks *int    `json:"peak_tasks,omitempty"` // peak number of busy slots in a closed loop
 	HeldTasks *int    `json:"held_tasks,omitempty"` // random arrivals that waited for a slot
 	// SlotWaitMs is the mean wait for a slot, over all arrivals at a rate. No latency includes it.
 	SlotWaitMs float64 `json:"mean_slot_wait_ms,omitempty"`
@@ -31,8 +31,8 @@ type Load struct {
 	Reached bool   `json:"reached"`
 	Start   *Start `json:"common_start,omitempty"` // the common start of a closed loop with an SLA
 
-	// Repeats is the number of tasks that a run of fixed duration repeats. IdleCapS is the longest
-	// pause that they keep.
+	// Repeats is the number of tasks that a run of fixed duration repeats. IdleCapS is the limit to which the pauses in
+	// these tasks are shortened.
 	Repeats  *int     `json:"repeats,omitempty"`
 	IdleCapS *float64 `json:"idle_cap_s,omitempty"`
 	// ThinkSpread is the fraction by which the think times of users vary around those of the trace.
@@ -43,14 +43,15 @@ type Load struct {
 	TaskS   *float64 `json:"task_s"`    // Users ÷ the rate at which tasks end
 }
 
-// Assumed holds the means of traffic that was made from them instead of a trace.
+// Assumed describes synthetic traffic, generated from means instead of read from a trace. Input and Output are mean
+// lengths in tokens, and Cached is the cached fraction of the input.
 type Assumed struct {
 	Input  float64 `json:"input"`
 	Output float64 `json:"output"`
 	Cached float64 `json:"cached"`
 
 	Images      int `json:"images,omitempty"`       // in each request, besides Input
-	ImageTokens int `json:"image_tokens,omitempty"` // of all of them
+	ImageTokens int `json:"image_tokens,omitempty"` // total of a request's images
 
 	PauseS float64 `json:"pause_s,omitempty"` // think time of a user after an answer
 	Bursts bool    `json:"bursts,omitempty"`  // the arrivals vary more than random ones
@@ -58,7 +59,7 @@ type Assumed struct {
 	ClientsStart string `json:"clients_start,omitempty"`
 
 	EqualLengths bool `json:"equal_lengths,omitempty"` // the lengths do not vary around their means
-	FromTurns    bool `json:"from_turns,omitempty"`    // the cached tokens are those of earlier turns, and no shared prefix
+	FromTurns    bool `json:"from_turns,omitempty"`    // cache hits come from earlier turns, not a shared prefix
 
 	// The minimum and maximum of the sampled lengths in tokens, unless the lengths are equal.
 	InputRange  [2]int `json:"input_range,omitzero"`
@@ -108,8 +109,8 @@ func (a *Assumed) formatMeans() string {
 // countsInRequests reports whether the user thinks of the load as requests, and not as tasks.
 func (l *Load) countsInRequests() bool { return l.SingleCalls || l.Assumed != nil }
 
-// IsJob reports whether a fixed amount of work was there from the start, so that the time of its end is a result.
-// l may be nil.
+// IsJob reports whether the load is a batch job: a fixed amount of work that is available from the start, so that its
+// completion time is a result. l may be nil.
 func (l *Load) IsJob() bool {
 	if l == nil {
 		return false
@@ -145,8 +146,7 @@ func (l *Load) descriptionParts() (parts []string) {
 		}
 		return []string{job + ", assumed: " + l.Assumed.formatMeans()}
 	}
-	if l.Users == nil && l.Concurrency == nil &&
-		l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {
+	if l.Users == nil && l.Concurrency == nil && l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {
 		return nil
 	}
 
@@ -174,7 +174,6 @@ func (l *Load) descriptionParts() (parts []string) {
 	return []string{text, "not reached"}
 }
 
-// formatSpan says over which time the tasks started.
 func (l *Load) formatSpan() string {
 	if l.SpanS == 0 {
 		return "at once"
@@ -182,7 +181,6 @@ func (l *Load) formatSpan() string {
 	return "in " + human.Duration(1000*l.SpanS)
 }
 
-// formatRequested describes the load that was asked for.
 func (l *Load) formatRequested() string {
 	var parts []string
 	unit := "arrivals/s"

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// Logged sets the medians that a log measured beside those that a simulation gives for the same
-// requests. A metric that the log lacks is nil.
+// Logged compares the medians measured in a request log with the simulated medians of the same requests. A metric that
+// the log lacks is nil.
 type Logged struct {
 	Requests int         `json:"requests"`
 	TTFT     *MedianPair `json:"median_ttft,omitempty"`
@@ -53,7 +53,7 @@ func (l *Logged) fallsShortOf(minAttainment float64) bool {
 	return l != nil && l.Attainment != nil && l.Attainment.Measured < minAttainment-attainmentTolerance
 }
 
-// tableRows returns the rows of the summary s. They name E2E only in place of TPOT.
+// tableRows returns the rows on the log for the printed summary of s. They show E2E only if the log lacks TPOT.
 func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	if l == nil {
 		return nil
@@ -89,7 +89,7 @@ func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	return rows
 }
 
-// format formats the measured attainment, and the simulated one unless the headline has it.
+// format gives the measured attainment, and the simulated one unless it prints the same as headlineAttainment.
 func (p *AttainmentPair) format(headlineAttainment float64) string {
 	text := "SLO attainment " + human.Attainment(p.Measured) + human.InClass(p.Class)
 	if p.Partial {

@@ -17,8 +17,8 @@ type Loss struct {
 	handoff           *Handoff // the hand-off that led to the first token
 }
 
-// Lose records that the request's instance died at atMs. It resolves the delivered tokens to times,
-// so that the request can continue in another pass log. Their gaps count if it resumes.
+// Lose records that the request's instance died at atMs. It resolves the delivered tokens to times, so that the request
+// can continue in another pass log. The gaps between these tokens count only if the request resumes.
 func (r *Row) Lose(instance int32, atMs float64, resumes bool, log *PassLog, gaps *Gaps, keepTokens bool) {
 	status := Failed
 	if resumes {
@@ -65,7 +65,9 @@ func (r *Row) LoseParts(at Mark) {
 	if r.OutputTokens == 0 {
 		r.Parts, at = Parts{}, Mark{AtNs: Nanoseconds(r.AdmitMs)}
 	}
-	if r.Parts.phase == phaseDecode && r.Parts.phaseStart.AtNs > at.AtNs { // already counted up to the end of a lost pass
+
+	// Recomputation has already been counted up to the end of a pass that the crash cut off, so take back the excess.
+	if r.Parts.phase == phaseDecode && r.Parts.phaseStart.AtNs > at.AtNs {
 		r.Parts.recomputeNs = max(0, r.Parts.recomputeNs-(r.Parts.phaseStart.AtNs-at.AtNs))
 	}
 	r.Parts.Preempt(at)
@@ -111,8 +113,7 @@ func (r *Row) restoreHandoff() {
 
 // truncateRun truncates a run to the passes that end by atMs and discards the gaps of later passes.
 func (l *PassLog) truncateRun(run tokenRun, atMs float64) tokenRun {
-	for ; run.numTokens > 0 &&
-		l.End(run.firstPass+int(run.numTokens)-1) > atMs; run.numTokens-- {
+	for ; run.numTokens > 0 && l.End(run.firstPass+int(run.numTokens)-1) > atMs; run.numTokens-- {
 		if run.numTokens > 1 {
 			l.removeContinued(tokenRun{firstPass: run.firstPass + int(run.numTokens) - 2, numTokens: 2})
 		}

@@ -12,10 +12,10 @@ type Measurement struct {
 	Windowed       bool    // a warm-up or the end of a window leaves calls out
 	StartMs, EndMs float64 // rates are per second of this time; EndMs is NaN if no call completed
 	Calls          int64   // calls that completed inside the window, and the lost ones
-	// Lost counts the calls that were due but not served: rejected, failed, cancelled, unfinished or
-	// never released. It leaves out a call that was lost in the warm-up and is older than all that
-	// outlast it, a call that arrived after the window, and one that the planned end of the run cut off
-	// before it had taken longer than every completed call.
+	// Lost counts the calls that were due but not served: rejected, failed, cancelled, unfinished or never released.
+	// Three kinds do not count: a call lost during the warm-up that arrived before every call that completed after the
+	// warm-up; a call that arrived after the window; and a call that the planned end of the run cut off before it had
+	// taken longer than the slowest completed call.
 	Lost    int64
 	Clipped int64 // completed, but cut short at the context length
 	Good    int64 // served in full and within the SLA; −1 without one
@@ -54,8 +54,8 @@ func (s *Summary) Attainment() float64 {
 	return s.Measured.Attainment()
 }
 
-// WholeRun returns the measurement of a run without a window, from its counts. good is the number of
-// requests within the SLA, or −1. A timed run has a [Profile].
+// WholeRun returns the measurement of a run without a window, from its counts. good is the number of requests within
+// the SLA, or −1. timed is set if the run has a [Profile].
 func (a *Accounting) WholeRun(good int64, durationMs float64, timed bool) Measurement {
 	lost := a.Offered - a.Completed + a.neverSent(timed)
 	return Measurement{EndMs: durationMs, Calls: a.Completed + lost, Lost: lost, Good: good,
@@ -73,7 +73,7 @@ func (a *Accounting) neverSent(endedAsPlanned bool) int64 {
 	return n
 }
 
-// windowTally is the part of a [Tally] that a window limits.
+// windowTally accumulates the counts that cover only the measurement window, for a whole [Tally] or for one class.
 type windowTally struct {
 	Measurement
 	window *measureWindow // nil: the whole run
@@ -108,10 +108,9 @@ func (t *windowTally) awaitsWindowStart() bool { return t.window != nil && !t.wi
 
 func (t *windowTally) contains(atMs float64) bool { return t.window == nil || t.window.contains(atMs) }
 
-// inWarmUp reports whether an event precedes the window.
 func (t *windowTally) inWarmUp(atMs float64) bool { return t.window != nil && t.window.inWarmUp(atMs) }
 
-// measureRow adds a row to the metrics of the window, or keeps it until that is possible.
+// measureRow adds a row to the metrics of the window, or buffers a copy until the window's start is known.
 func (t *Tally) measureRow(r *Row) error {
 	inWindow := &t.inWindow
 	if tasks := t.setup.Tasks; tasks != nil {
@@ -129,7 +128,7 @@ func (t *Tally) measureRow(r *Row) error {
 	return cmp.Or(t.measurePending(), t.sampleRow(r))
 }
 
-// measureGaps does the same for the gaps of an instance, and empties g.
+// measureGaps is like measureRow for the gaps of an instance. It empties g.
 func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 	inWindow := &t.inWindow
 	if !inWindow.awaitsWindowStart() {
@@ -159,8 +158,8 @@ func (t *Tally) measurePending() (err error) {
 	return err
 }
 
-// sampleRow counts a row. The times to its first tokens count if the first token falls inside the
-// window, and everything else if its end does.
+// sampleRow adds a row to the metrics of the window, whose start must be known. TTFT, TTST and the hand-off times count
+// if the first token falls inside the window, and the other latencies and the call itself if its end does.
 func (t *Tally) sampleRow(r *Row) error {
 	inWindow := &t.inWindow
 	class := t.classOf(r)
@@ -222,7 +221,8 @@ func (t *Tally) sampleRow(r *Row) error {
 	return bucket.addSamples(r.Instance, samples)
 }
 
-// countIncomplete counts a call that did not complete.
+// countIncomplete counts a call that did not complete as lost, ignores it, or leaves the decision to finish.
+// [Measurement].Lost has the rules.
 func (t *windowTally) countIncomplete(r *Row) {
 	switch {
 	case t.window != nil && r.ArrivalMs > t.window.endMs(): // it arrived after the window, and is not measured
@@ -275,7 +275,8 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) {
 	}
 }
 
-// windowEndMs returns the end of the window in a run whose last event of some kind was at lastMs.
+// windowEndMs returns when the measurement ends: at the end of the window, or earlier if the load ended first. lastMs
+// is the end of the run as the caller's metric defines it.
 func (t *windowTally) windowEndMs(lastMs float64) float64 {
 	if t.window == nil {
 		return lastMs
@@ -283,7 +284,7 @@ func (t *windowTally) windowEndMs(lastMs float64) float64 {
 	return max(t.StartMs, min(t.window.endMs(), t.profile.loadEndMs(lastMs)))
 }
 
-// finishMeasurement completes the measurement of a summary that has its accounting and duration.
+// finishMeasurement returns the value of s.Measured. s.Accounting and s.DurationMs must be set.
 func (t *Tally) finishMeasurement(s *Summary) Measurement {
 	inWindow := &t.inWindow
 	endedAsPlanned := inWindow.profile != nil
@@ -297,7 +298,8 @@ func (t *Tally) finishMeasurement(s *Summary) Measurement {
 	return inWindow.finish(inWindow, t.setup.SLA)
 }
 
-// finish counts the calls whose loss depends on the completed calls of the whole run.
+// finish decides which of the remaining calls count as lost, and returns the final measurement. overall is the tally of
+// all classes together, and may be t itself.
 func (t *windowTally) finish(overall *windowTally, sla *SLA) Measurement {
 	t.Windowed = overall.Windowed
 	t.StartMs = overall.StartMs

@@ -12,7 +12,6 @@ type Moments struct {
 // Add adds a sample.
 func (m *Moments) Add(v float64) { *m = m.withSample(v) }
 
-// withSample returns m with one more sample.
 func (m Moments) withSample(v float64) Moments {
 	m.N++
 	d := v - m.Mean

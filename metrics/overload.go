@@ -9,16 +9,17 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// A segment of arrivals is overloaded if most of its requests or prompt tokens wait long for a scheduler:
-// the queue stands, where that of a burst drains.
+// Arrivals are grouped into segments of segmentMs. A segment is overloaded if most of its requests or uncached prompt
+// tokens wait long for a scheduler. This tells a standing queue from that of a short burst, which drains.
 const (
 	segmentMs = 10_000
-	// A client sees no admission, and its wait for the first token includes the prefill.
+	// longTTFTMs replaces LongWaitMs if no admission time is known, as on a real server. It is larger because TTFT
+	// includes the prefill.
 	longTTFTMs = 10_000
 )
 
-// Periods of overload count, in a run and in an engine's log, if they delay LeastDelayed requests and 1 % of all by over
-// LongWaitMs.
+// A request is delayed if it waits over LongWaitMs. Overload is reported, for a run and for an engine's log, if it
+// delays at least LeastDelayed requests and at least 1 % of all requests.
 const (
 	LongWaitMs   = 2_000
 	LeastDelayed = 20
@@ -44,21 +45,22 @@ func (p *arrivalPeriod) extend(next arrivalPeriod) {
 	p.maxWaitMs = max(p.maxWaitMs, next.maxWaitMs)
 }
 
-// Period is the time of arrivals in which a bucket delayed the most requests: `worst_period` in summary.json.
+// Period is a bucket's period of overload that delayed the most requests: `worst_period` in summary.json. Its bounds
+// are arrival times.
 type Period struct {
 	FromMs        float64 `json:"from_ms"`
 	ToMs          float64 `json:"to_ms"`
-	Requests      int64   `json:"requests"` // that arrived in it
+	Requests      int64   `json:"requests"` // arrivals in the period
 	LongestWaitMs float64 `json:"longest_wait_ms"`
-	Periods       int     `json:"periods"` // of overload in the bucket, with this one
+	Periods       int     `json:"periods"` // the bucket's periods of overload, including this one
 }
 
-// isBatchOf reports whether nearly all requests arrived in the period, and at once.
+// isBatchOf reports whether the period is a single instant at which at least 90 % of the requests arrived.
 func (p *Period) isBatchOf(requests int64) bool {
 	return p.FromMs == p.ToMs && 10*p.Requests >= 9*requests
 }
 
-// format formats the period: in seconds, or in hours and minutes after the first hour.
+// format gives the period's bounds in seconds, or in hours and minutes after the first hour.
 func (p *Period) format() string {
 	const hourMs = 3_600_000
 	from, to := human.Short(p.FromMs/1000)+" s", human.Short(p.ToMs/1000)+" s"
@@ -79,7 +81,8 @@ func (p *Period) format() string {
 
 // overloadDetector finds the periods of overload among requests that come in order of arrival.
 type overloadDetector struct {
-	segment, current arrivalPeriod // the latest arrivals, and the overloaded segments just before them
+	// segment holds the latest arrivals. current joins the consecutive overloaded segments just before it.
+	segment, current arrivalPeriod
 	worst            arrivalPeriod // with the most delayed requests
 	numPeriods       int
 	delayedRequests  int64 // in all periods
@@ -150,8 +153,8 @@ func (o *overloadDetector) isSignificant(requests int64) bool {
 	return delayed > 0 && 100*delayed >= requests
 }
 
-// Overloads reports whether the periods of overload in the tally would also count in a longer run with the
-// same buckets, if it had no others. Once it holds, no further row undoes it.
+// Overloads reports whether the overload seen so far would by itself be significant in longer, the summary of a longer
+// run with the same buckets. Once true, the result stays true as rows are added.
 func (t *Tally) Overloads(longer *Summary) bool {
 	for i, g := range t.buckets {
 		if g.overload.isSignificant(longer.PerBucket[i].Requests) {
@@ -161,8 +164,8 @@ func (t *Tally) Overloads(longer *Summary) bool {
 	return false
 }
 
-// worstPeriod ends the current period and returns the worst one, or nil if the overload is insignificant for a bucket
-// with this number of requests.
+// worstPeriod ends the current period and returns the worst one. requests is the bucket's total. The result is nil
+// unless the overload is significant or the requests arrived as one batch.
 func (o *overloadDetector) worstPeriod(requests int64) *Period {
 	o.endSegment()
 	o.endPeriod()

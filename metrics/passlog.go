@@ -38,7 +38,7 @@ func (l *PassLog) Append(endMs float64, continued int32) {
 	l.numPasses++
 }
 
-// Extend logs passes that all continue the same number of tokens.
+// Extend logs passes that all continue the same number of requests.
 func (l *PassLog) Extend(ends []float64, continued int32) {
 	for len(ends) > 0 {
 		i := l.numPasses - l.basePass
@@ -76,10 +76,10 @@ func (l *PassLog) Pin(pass int) { l.chunks[(pass-l.basePass)/logChunkLen].pins++
 // Unpin releases a pass.
 func (l *PassLog) Unpin(pass int) { l.chunks[(pass-l.basePass)/logChunkLen].pins-- }
 
-// Discard removes one continued token of a pass.
+// Discard subtracts one from the number of requests that a pass continued, which drops one inter-token gap.
 func (l *PassLog) Discard(pass int) { l.removeContinued(tokenRun{firstPass: pass - 1, numTokens: 2}) }
 
-// removeContinued removes the continued tokens of a run.
+// removeContinued drops the gaps inside a run, by subtracting its request from each pass after the first.
 func (l *PassLog) removeContinued(run tokenRun) {
 	for p := run.firstPass + 1; p < run.firstPass+int(run.numTokens); p++ {
 		i := p - l.basePass
@@ -110,7 +110,6 @@ func (l *PassLog) Fold(g *Gaps, all bool) {
 	}
 }
 
-// grow adds a chunk.
 func (l *PassLog) grow() {
 	n := len(l.freeChunks)
 	if n == 0 {

@@ -16,7 +16,7 @@ type PoolSummary struct {
 	Preemptions  int64
 	Passes       int64
 	BusyMs       float64
-	BusyShare    float64 // BusyMs / (Instances × DurationMs)
+	BusyShare    float64 // BusyMs / the total time for which its instances existed
 	GPUHours     float64
 	// Queue is the wait for the first admission in the pool, and Service is the time from then until
 	// the pool is done. Both cover completed requests.
@@ -35,8 +35,7 @@ func (s *PoolSummary) fields() []jsonField {
 		{"preemptions", &s.Preemptions}, {"passes", &s.Passes}, {"busy_ms", &s.BusyMs}, {"busy_share", &s.BusyShare},
 		{"gpu_hours", &s.GPUHours},
 	}
-	return append(append(fields, s.Queue.fields("queue", "_ms")...),
-		s.Service.fields("service", "_ms")...)
+	return append(append(fields, s.Queue.fields("queue", "_ms")...), s.Service.fields("service", "_ms")...)
 }
 
 // sampleSet holds the values of one metric.
@@ -87,7 +86,7 @@ func (g *groupTally) countHandoff(r *Row) {
 	}
 }
 
-// sampleHandoff keeps the times of a completed row, if it went through a prefill and a decode pool.
+// sampleHandoff records the TTFT parts and each pool's queue and service time for a completed row with a hand-off.
 func (t *Tally) sampleHandoff(g *groupTally, r *Row) error {
 	h, handoffs := r.Handoff, &g.handoffs
 	if h == nil || h.PrefillInstance < 0 {
@@ -154,7 +153,7 @@ func (t *Tally) fillPools(s *Summary, uses []Use) (err error) {
 	return nil
 }
 
-// poolTable renders a row for each prefill and decode pool; "" if there are none.
+// poolTable renders a row for each prefill and decode pool, or returns nil if there are none.
 func poolTable(s *Summary, width int) []string {
 	if len(s.PerPool) == 0 {
 		return nil

@@ -12,7 +12,7 @@ type Profile struct {
 	StartMs    float64 `json:"start_ms"`
 	CutOffMs   float64 `json:"cut_off_ms"`   // no call is sent from here on
 	GraceEndMs float64 `json:"grace_end_ms"` // calls still in flight are cancelled
-	DrainEndMs float64 `json:"drain_end_ms"` // the service must have dropped them
+	DrainEndMs float64 `json:"drain_end_ms"` // deadline for the service to drop cancelled calls
 
 	// OvertimeMs is how far the cut-off moved, so that the tasks with an SLO could end.
 	OvertimeMs float64 `json:"overtime_ms,omitempty"`
@@ -33,7 +33,7 @@ type Profile struct {
 
 	FirstCallMs    float64 `json:"first_call_ms"`
 	LastResponseMs float64 `json:"last_response_ms"`       // the end of the last completed call
-	CallsPerS      float64 `json:"request_throughput_rps"` // completed calls between the two; 0 without any
+	CallsPerS      float64 `json:"request_throughput_rps"` // completed calls from FirstCallMs to LastResponseMs, or 0
 
 	TaskShifts   IdleShifts `json:"task_idle_shifts"`
 	GlobalShifts IdleShifts `json:"global_idle_shifts"`
@@ -71,25 +71,20 @@ func (p *Profile) End(status Status, atMs float64) {
 	}
 }
 
-// loadEndMs returns until when a run whose last event was at lastMs had its load. Users who all pause at
-// the end still count. p may be nil.
+// loadEndMs returns when the load ended in a run whose last event was at lastMs. A load that was reached lasts until
+// the cut-off, even if all users are pausing then. p may be nil.
 func (p *Profile) loadEndMs(lastMs float64) float64 {
-	const roundingMs = 1e-3 // the window ends at the cut-off, by another sum
+	const roundingMs = 1e-3 // the window also ends at the cut-off, but is rounded differently
 	if p == nil || !p.Reached {
 		return lastMs
 	}
 	return max(lastMs, p.CutOffMs+roundingMs)
 }
 
-// format formats the profile for the printed summary.
 func (p *Profile) format() string {
 	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %d completed (%s/s), %d cancelled",
-		formatNumber((p.CutOffMs-p.StartMs)/1000),
-		human.Plural(p.Rounds, "round"),
-		human.Plural(int(p.Sent), "call"),
-		p.Completed,
-		formatNumber(p.CallsPerS),
-		p.Cancelled)
+		formatNumber((p.CutOffMs-p.StartMs)/1000), human.Plural(p.Rounds, "round"),
+		human.Plural(int(p.Sent), "call"), p.Completed, formatNumber(p.CallsPerS), p.Cancelled)
 	if p.OvertimeMs > 0 {
 		text += "; " + formatNumber(p.OvertimeMs/1000) + " s were added for tasks to end"
 	}

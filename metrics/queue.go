@@ -6,8 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// Queue describes requests that wait longer than they are served, while their SLO does not limit that wait:
-// `standing_queue` in summary.json. Such a load fails at any attainment, unless it is a job without an SLO.
+// Queue describes a standing queue: on average, requests wait longer than they are served, and their SLO does not limit
+// that wait. It is `standing_queue` in summary.json. Such a load fails at any attainment, unless it is a batch job
+// without an SLO.
 type Queue struct {
 	WaitMs    float64 `json:"mean_wait_ms"`
 	ServiceMs float64 `json:"mean_service_ms"`
@@ -15,9 +16,9 @@ type Queue struct {
 
 // String says why the load fails.
 func (q *Queue) String() string {
-	return "The load is too high, because requests wait " +
-		human.Duration(q.WaitMs) + " on average and are served for only " +
-		human.Duration(q.ServiceMs) + ": lower it, or allow that wait with an SLO on ttft or e2e."
+	return "The load is too high, because requests wait " + human.Duration(q.WaitMs) +
+		" on average and are served for only " + human.Duration(q.ServiceMs) +
+		": lower it, or allow that wait with an SLO on ttft or e2e."
 }
 
 // SetLoad adds the load of a run. Requests that all arrive at once are meant to wait, so they have no [Queue].
@@ -34,7 +35,8 @@ func (s *Summary) SetLoad(l *Load) {
 	s.updateOverloadFindings()
 }
 
-// countSlotWait applies the rule of a [Queue] to arrivals that wait for a slot, since no SLO limits that wait.
+// countSlotWait checks again for a standing [Queue], now including the wait for a concurrency slot, which no SLO
+// limits.
 func (s *Summary) countSlotWait() {
 	w := waitSums{
 		calls:  1,
@@ -48,8 +50,9 @@ func (s *Summary) countSlotWait() {
 	s.queuesForSlots = s.Queue != nil
 }
 
-// allowsAnyWait reports whether a request would meet its SLO after any wait. s may be nil. A class without
-// any bound, beside others that have one, is meant to wait.
+// allowsAnyWait reports whether a request of the class would meet its SLO however long it waited: s is nil, or bounds
+// only TPOT. It is false for a class without any bound under an SLO for other classes, because such requests are meant
+// to wait.
 func (s *SLA) allowsAnyWait(class string) bool {
 	if s == nil {
 		return true
@@ -58,17 +61,19 @@ func (s *SLA) allowsAnyWait(class string) bool {
 	return b.ITLMs != nil && b.TTFTMs == nil && b.E2EMs == nil && !s.BoundsTasks()
 }
 
-// waitSums sums the times of the completed requests whose SLO does not limit their wait.
+// waitSums sums the waits and latencies of completed requests, to detect a standing [Queue].
 type waitSums struct {
 	calls, waitMs, e2eMs float64
 
-	// A client sees no admission, so its wait is the TTFT less a prefill at the best speed that it has seen.
+	// A client cannot see admissions, so the wait is estimated as the TTFT minus a prefill at the best speed seen so
+	// far.
 	minTTFTMs, minMsPerToken float64
 }
 
 func newWaitSums() waitSums { return waitSums{minTTFTMs: math.Inf(1), minMsPerToken: math.Inf(1)} }
 
-// add updates the best prefill speed from a completed request, and counts the request if it is measured.
+// add counts a completed request if measured is set. A request without an admission time updates the best prefill speed
+// either way.
 func (w *waitSums) add(r *Row, measured bool) {
 	ms, _ := r.waitMs()
 	if math.IsNaN(r.AdmitMs) && ms > 0 {
@@ -85,8 +90,8 @@ func (w *waitSums) add(r *Row, measured bool) {
 	}
 }
 
-// frontendMs returns the time that routing, tokenizing and a request's own images took, without any queue. It is 0
-// if that is unknown, as to a client or after a crash.
+// frontendMs returns the time that routing, tokenizing and preprocessing the request's images took, without any
+// queueing. It returns 0 if the time is unknown, as on a real server or after a crash.
 func (r *Row) frontendMs() float64 {
 	if math.IsNaN(r.QueueMs()) || r.Loss != nil {
 		return 0

@@ -6,7 +6,8 @@ import (
 
 // Queues finds the standing queues in the windows of a run, from its rows alone. The zero value is ready to use.
 type Queues struct {
-	unboundedWaits, allWaits []waitSums       // by window: the requests whose SLO does not limit their wait, and all requests
+	// Both are indexed by window. unboundedWaits covers only the requests whose SLO does not limit their wait.
+	unboundedWaits, allWaits []waitSums
 	backlogs                 []backlogTracker // by bucket
 	isSaturated              *bool            // nil until it is needed
 }
@@ -47,7 +48,8 @@ func (q *Queues) Stands(window int) bool {
 		(*q.isSaturated && q.allWaits[window].standingQueue() != nil)
 }
 
-// Restate gives a stored summary the [Queue] of window 0, whose requests were checked against another SLO than its own.
+// Restate replaces a stored summary's [Queue] with that of window 0, and updates its findings. Use it after adding the
+// run's requests under a different SLO from the one that the run had.
 func (q *Queues) Restate(s *Summary) {
 	if q.unboundedWaits == nil {
 		return

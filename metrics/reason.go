@@ -23,7 +23,7 @@ const (
 	Limit             Reason = "limit"              // limits.requests was reached
 	Interrupted       Reason = "interrupted"        // the user stopped the run
 	PredecessorFailed Reason = "predecessor_failed" // a dependency did not complete
-	BeforeSnapshot    Reason = "before_snapshot"    // a snapshot started its task after it
+	BeforeSnapshot    Reason = "before_snapshot"    // it precedes the snapshot from which its task started
 	ClientCancelled   Reason = "client_cancelled"   // its client disconnected
 	QueueFull         Reason = "queue_full"         // its class in the router's queue had reached a limit
 	InstanceLost      Reason = "instance_lost"      // its instance crashed, with on_crash: fail
@@ -42,8 +42,8 @@ const (
 	ClientLimit       Reason = "client_limit"       // the client ran out of open files or ports
 )
 
-var allReasons = []Reason{NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt,
-	EmptyOutput, MaxModelLen, TooManyImages, ContextClipped,
+var allReasons = []Reason{
+	NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt, EmptyOutput, MaxModelLen, TooManyImages, ContextClipped,
 	TimeCap, Limit, Interrupted, PredecessorFailed, BeforeSnapshot,
 	ClientCancelled, QueueFull, InstanceLost, NoInstance,
 	UnknownTokens, OutsideVocabulary, Unsupported, ServerRefused, ServerError,

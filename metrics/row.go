@@ -87,9 +87,9 @@ type Row struct {
 
 // Images describes the images of a request.
 type Images struct {
-	Count, Tokens int32 // Tokens are those of all; either is 0 if it is not known
-	// QueueMs is its time in the queue where its instance preprocesses images, before the submission. HostMs is
-	// the part for its own images.
+	Count, Tokens int32 // Tokens is the total of all images; either is 0 if unknown
+	// QueueMs is the time that the request spends in its instance's image preprocessing queue, before the submission.
+	// HostMs is the part of QueueMs spent on the request's own images.
 	QueueMs, HostMs float64
 }
 
@@ -98,14 +98,14 @@ type Images struct {
 type Tiers struct {
 	PredictedPrefix      int32 // predicted hit in the chosen bucket, in blocks
 	L0, L1, Remote, Miss int32 // at the first admission
-	Storage              int32 // from a shared store, also by way of the host memory; 0 if the others are unknown
+	Storage              int32 // from a shared store, possibly via host memory; 0 if the others are unknown
 	RemoteStale          int32 // listed remotely but already evicted, over all loads; always known
 	LengthMatch          Match
 	LoadWaitMs           float64 // total duration of its loads; always known
-	// ReloadWaitMs is the part of LoadWaitMs outside [Row.QueueMs]: loads after the first admission,
-	// and those on an instance that crashed before it.
+	// ReloadWaitMs is the part of LoadWaitMs outside [Row.QueueMs]: loads after the first admission, and loads on an
+	// instance that crashed before admitting the request.
 	ReloadWaitMs float64
-	// PrefetchMs is another such part: reads from a shared store before the submission.
+	// PrefetchMs is also a part of LoadWaitMs outside [Row.QueueMs]: reads from a shared store before the submission.
 	PrefetchMs float64
 }
 
@@ -122,12 +122,12 @@ const (
 type tokenRun struct {
 	firstPass int
 	numTokens int32
-	// A stride above 1 makes the run stand for numTokens runs of one token, stride passes apart. A row's last run has
-	// no stride.
+	// With a stride above 1, the tokens are that many passes apart instead of consecutive. A row's last run has no
+	// stride.
 	stride int32
 }
 
-// eachPlainRun visits the plain runs that r stands for.
+// eachPlainRun visits r itself if it has no stride, and otherwise a run of one token for each of its tokens.
 func (r tokenRun) eachPlainRun(visit func(tokenRun)) {
 	if r.stride <= 1 {
 		visit(r)
@@ -143,7 +143,7 @@ func (r tokenRun) lastPass() int {
 	return r.firstPass + int(r.numTokens-1)*int(max(1, r.stride))
 }
 
-// fitsStride reports whether r can be a part of a run with a stride.
+// fitsStride reports whether r can be merged into a run with the given stride.
 func (r tokenRun) fitsStride(stride int32) bool { return r.numTokens == 1 || r.stride == stride }
 
 // reset initializes r for a new request.
@@ -176,14 +176,14 @@ func (r *Row) Tokens(from int, n int32) {
 	r.lastRun = tokenRun{firstPass: from, numTokens: n}
 }
 
-// addRun appends a run, or joins it to the one before if it keeps that stride, as in a pipeline.
+// addRun appends a run to earlierRuns, or merges it into the last of them if their tokens are evenly spaced, as under
+// pipeline parallelism.
 func (r *Row) addRun(next tokenRun) {
 	const unmergedRuns = 2 // the runs of the first two tokens are resolved token by token
 	if len(r.earlierRuns) > unmergedRuns {
 		last := &r.earlierRuns[len(r.earlierRuns)-1]
 		if stride := int32(next.firstPass - last.lastPass()); stride > 1 &&
-			last.fitsStride(stride) &&
-			next.fitsStride(stride) {
+			last.fitsStride(stride) && next.fitsStride(stride) {
 			last.stride = stride
 			last.numTokens += next.numTokens
 			return

@@ -22,7 +22,7 @@ func (r *Row) End(status Status, reason string, atMs float64, log *PassLog, gaps
 	r.Loss.endInterval(atMs)
 }
 
-// resolveAllRuns resolves all runs and unpins the log.
+// resolveAllRuns converts the row's token runs into times, drops the runs and unpins the log.
 func (r *Row) resolveAllRuns(status Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
 	for _, run := range r.earlierRuns {
 		if run.stride > 1 && status == Completed && r.OutputTokens > 1 && !keepTokens {
@@ -79,7 +79,8 @@ func (r *Row) EndAt(status Status, reason string, atMs float64, tokenMs []float6
 	}
 }
 
-// resolveDelivered resolves the delivered tokens of a run.
+// resolveDelivered is like resolveRun, but if the request did not complete, it first drops the run's gaps and its
+// tokens after atMs.
 func (r *Row) resolveDelivered(run tokenRun, status Status, atMs float64, log *PassLog, gaps *Gaps, keepTokens bool) {
 	if status != Completed {
 		log.removeContinued(run)

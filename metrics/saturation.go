@@ -70,11 +70,10 @@ func (r *Row) uncachedTokens() int32 { return r.InputTokens - max(0, r.CachedTok
 // binIndex returns the bin of a time: the leading bits of 1 + the ms since the first arrival.
 func (b *backlogTracker) binIndex(atMs float64) int {
 	const droppedBits = 52 - 7 // keep 7 of the 52 mantissa bits
-	return int(math.Float64bits(1+max(0, atMs-b.firstArrivalMs))>>droppedBits -
-		math.Float64bits(1)>>droppedBits)
+	return int(math.Float64bits(1+max(0, atMs-b.firstArrivalMs))>>droppedBits - math.Float64bits(1)>>droppedBits)
 }
 
-// addToBin adds n to bin i.
+// addToBin grows the histogram as needed.
 func addToBin(bins *[]int64, i int, n int32) {
 	if i >= len(*bins) {
 		*bins = append(*bins, make([]int64, i+1-len(*bins))...)
@@ -118,11 +117,11 @@ func (b *backlogTracker) saturation() Saturation {
 	return s
 }
 
-// queueTrend is the course of a queue, in the unit of its flow.
+// queueTrend describes how the length of a queue changes over a run, in requests or in tokens.
 type queueTrend struct {
 	second, third, fourth float64 // mean length in each quarter
 	laterArrivals         float64 // arrivals between the middles of the second and the fourth quarter
-	totalArrivals         int64   // all arrivals
+	totalArrivals         int64
 }
 
 func (b *backlogTracker) trend(f *queueFlow) queueTrend {
@@ -140,10 +139,9 @@ func (b *backlogTracker) trend(f *queueFlow) queueTrend {
 func (t queueTrend) rises() bool     { return t.second < t.third && t.third < t.fourth }
 func (t queueTrend) growth() float64 { return (t.fourth - t.second) / max(1, t.laterArrivals) }
 
-// growsBeyondChance reports whether the queue grows beyond chance, given the variance of the later arrivals.
+// growsBeyondChance applies the thresholds of SaturationRule. variance is the variance of laterArrivals.
 func (t queueTrend) growsBeyondChance(variance float64) bool {
-	return t.rises() &&
-		t.fourth-t.second >= max(0.05*t.laterArrivals, 2*math.Sqrt(variance))
+	return t.rises() && t.fourth-t.second >= max(0.05*t.laterArrivals, 2*math.Sqrt(variance))
 }
 
 // sampleQueue returns the length of the queue and the amount that has arrived at each of
@@ -162,7 +160,6 @@ func (b *backlogTracker) sampleQueue(f *queueFlow) (queue, arrived [saturationSa
 	return queue, arrived
 }
 
-// binOrZero returns bin i, or 0 if i is out of range.
 func binOrZero(bins []int64, i int) int64 {
 	if i < len(bins) {
 		return bins[i]
@@ -174,7 +171,6 @@ func mean(lengths []int64) float64 {
 	return float64(float64(lists.Sum(lengths)) / float64(len(lengths)))
 }
 
-// unknownSaturation returns an undetermined state with its reason.
 func unknownSaturation(why string) Saturation { return Saturation{Reason: why, Growth: math.NaN()} }
 
 // worstSaturation combines the states of a fleet's parts. One saturated part saturates the fleet. Among equal

@@ -17,11 +17,11 @@ type SLA struct {
 	TTFTMs *float64 `yaml:"ttft_ms" json:"ttft_ms,omitempty" doc:"maximum time to first token"`
 	ITLMs  *float64 `yaml:"itl_ms" json:"itl_ms,omitempty" doc:"maximum TPOT; you may write tpot_ms"`
 	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
-	// The bounds for tasks hold for those that start inside the window. They do not change which requests
-	// are good.
+	// MakespanMs and Slowdown apply to the tasks that start inside the window. Single requests are not checked against
+	// them.
 	MakespanMs *float64 `yaml:"makespan_ms,omitempty" json:"makespan_ms,omitempty" doc:"maximum time of a task, from its start to its end"`
 	Slowdown   *float64 `yaml:"slowdown,omitempty" json:"slowdown,omitempty" doc:"maximum time of a task, as a multiple of its time alone on the fleet"`
-	// Attain is read by the verdict on a whole run. It does not change which requests are good.
+	// Attain is the attainment that a whole run needs to meet the SLO. It does not affect [SLA.Good].
 	Attain *float64 `yaml:"attain,omitempty" json:"attain,omitempty" doc:"share of the requests, and of the tasks, that must meet the SLO; unset: 0.99"`
 	// Classes is a pointer so that an SLA is comparable.
 	Classes *[]ClassSLA `yaml:"classes,omitempty" json:"classes,omitempty" doc:"a list of classes with their own SLO, in place of that for requests above"`
@@ -39,7 +39,7 @@ func (c *ClassSLA) bounds() SLA {
 	return SLA{TTFTMs: c.TTFTMs, ITLMs: c.TPOTMs, E2EMs: c.E2EMs}
 }
 
-// OwnTargets lists the classes with their own targets. s may be nil.
+// OwnTargets lists the classes that have their own SLO. s may be nil.
 func (s *SLA) OwnTargets() []ClassSLA {
 	if s == nil || s.Classes == nil {
 		return nil
@@ -70,8 +70,7 @@ func (s *SLA) For(class string) SLA {
 func (s *SLA) Validate() error {
 	var problems setting.Problems
 	s.checkBounds(&problems, "", "itl_ms")
-	invalid.CheckFraction(&problems, s.Share() > 0 && s.Share() <= 1,
-		"attain", s.Share(), "above 0 and at most 1")
+	invalid.CheckFraction(&problems, s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "above 0 and at most 1")
 
 	classes := s.OwnTargets()
 	for i, c := range classes {
@@ -121,12 +120,7 @@ func (s *SLA) checkBounds(p *setting.Problems, prefix, tpotKey string) {
 		bound *float64
 	}{{"ttft_ms", s.TTFTMs}, {tpotKey, s.ITLMs}, {"e2e_ms", s.E2EMs}} {
 		if b.bound != nil {
-			p.Check(
-				*b.bound > 0 && *b.bound <= math.MaxFloat64,
-				prefix+b.key,
-				*b.bound,
-				"a finite time above 0 ms",
-			)
+			p.Check(*b.bound > 0 && *b.bound <= math.MaxFloat64, prefix+b.key, *b.bound, "a finite time above 0 ms")
 		}
 	}
 }
@@ -139,19 +133,14 @@ func (s *SLA) Good(r *Row) bool {
 		return bounds == SLA{} || bounds.Good(r)
 	}
 	if r.OutputTokens == 0 {
-		return s.E2EMs != nil &&
-			s.TTFTMs == nil &&
-			s.ITLMs == nil &&
-			r.EndMs-r.ArrivalMs <= *s.E2EMs
+		return s.E2EMs != nil && s.TTFTMs == nil && s.ITLMs == nil && r.EndMs-r.ArrivalMs <= *s.E2EMs
 	}
 
 	ttft, e2e := r.TTFTMs(), r.E2EMs()
 	switch {
 	case s.TTFTMs != nil && !(ttft <= *s.TTFTMs): // an unknown TTFT misses the bound
 		return false
-	case s.ITLMs != nil &&
-		r.OutputTokens > 1 &&
-		!((e2e-ttft)/float64(r.OutputTokens-1) <= *s.ITLMs):
+	case s.ITLMs != nil && r.OutputTokens > 1 && !((e2e-ttft)/float64(r.OutputTokens-1) <= *s.ITLMs):
 		return false
 	case s.E2EMs != nil && e2e > *s.E2EMs:
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// Strain says how a fleet bore its load. The finding overload puts it into words.
+// Strain says how well a fleet kept up with its load. The "overload" finding explains it to users.
 type Strain uint8
 
 // The strains, from the lightest to the heaviest.
@@ -52,7 +52,8 @@ func (s *Summary) Overloaded() bool { return s.Strain() == FellBehind }
 
 func (s *Saturation) isSaturated() bool { return optional.Or(s.State, false) }
 
-// failsByQueue reports whether a standing queue counts. A job without an SLO is judged by its end alone.
+// failsByQueue reports whether a standing queue fails the run. A batch job without an SLO is exempt, because only its
+// completion time matters.
 func (s *Summary) failsByQueue() bool {
 	hasSLO := s.Goodput != nil || s.isQueueRestated
 	return s.Queue != nil && (hasSLO || !s.Load.IsJob())
@@ -68,8 +69,8 @@ func (s *Summary) SetSaturated(reason string, growth float64) {
 
 func isOverload(f Finding) bool { return f.Code == "overload" }
 
-// updateOverloadFindings is the only writer of the finding overload. Whatever changes a fact of [Summary.Strain] calls
-// it last. The finding keeps its place among the others.
+// updateOverloadFindings rebuilds the summary's "overload" findings, which nothing else writes. Call it after changing
+// anything that [Summary.Strain] depends on.
 func (s *Summary) updateOverloadFindings() {
 	findings := s.bucketOverloadFindings()
 	if s.failsByQueue() {
@@ -104,9 +105,9 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 	if len(s.legacyPeriods) > 0 {
 		return slices.Clone(s.legacyPeriods)
 	}
-	showsGrowth := slices.ContainsFunc(s.PerBucket, func(b BucketSummary) bool { return b.Saturation.isSaturated() })
 
 	// Saturation that no bucket shows comes from SetSaturated, whose reason says more than any period.
+	showsGrowth := slices.ContainsFunc(s.PerBucket, func(b BucketSummary) bool { return b.Saturation.isSaturated() })
 	if s.Saturation.isSaturated() && !showsGrowth {
 		findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.",
 			s.Saturation.Reason)
@@ -147,8 +148,9 @@ func (s *Summary) describeQueue() string {
 		human.Duration(s.Queue.WaitMs), *s.Load.Concurrency, human.Duration(s.Queue.ServiceMs))
 }
 
-// upgradeLegacyStrain completes a summary of version 0.9.0 or older, which tells of its periods only in findings. The
-// finding on a standing queue came last, and only under an SLO or with a wait for slots.
+// upgradeLegacyStrain sets legacyPeriods in a summary of version 0.9.0 or older, which records its periods of overload
+// only as findings. These versions wrote the finding on a standing queue last, and only under an SLO or with a wait for
+// slots.
 func (s *Summary) upgradeLegacyStrain() {
 	s.legacyPeriods = lists.Filter(s.Findings, isOverload)
 	waitsForSlots := s.Load != nil && s.Load.SlotWaitMs > 0

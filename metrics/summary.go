@@ -11,11 +11,11 @@ const (
 // gaps and rates are exact instead of within 0.1 %, and nothing depends on real time.
 type Summary struct {
 	System       string       // what was simulated: instances, model, GPUs, engine and routers; "" if unknown
-	Deployments  []Deployment // the same as fields, for each pool; nil for a replay and in summaries of older versions
+	Deployments  []Deployment // System in detail, by pool; nil for a replay and in older summaries
 	LatencyModel string       // which model timed the passes
 	NotRead      []string     // the columns of a request log that were not read
 	Trace        string       // how a request log was read; "" for other traces
-	TraceFilled  bool         // the reader filled gaps in it, so a brief table shows Trace too; not stored
+	TraceFilled  bool         // the reader filled in missing data, so a brief table shows Trace; not stored
 	Findings     Findings
 
 	Accounting   Accounting
@@ -32,9 +32,11 @@ type Summary struct {
 	Goodput      *Goodput // nil without an SLA
 	ReuseRatio   float64  // cached / input tokens, taking each request's best admission
 	FirstReuse   float64  // the same, taking its first admission
-	// RecordedReuse is that ratio in the recording of a replay's calls; nil if it has no cached tokens.
+	// RecordedReuse is the ratio of cached to input tokens in the recording that was replayed; nil if the recording has
+	// no counts of cached tokens.
 	RecordedReuse *float64
-	// ReplayedReuse is the replay's ratio in the calls that RecordedReuse covers; nil if it covers all.
+	// ReplayedReuse is the replay's ratio over the calls that RecordedReuse covers; nil if RecordedReuse covers all
+	// calls, or if the server reports no cache hits.
 	ReplayedReuse *float64
 	Latencies     Latencies
 	Preemptions   int64 // summed over all requests
@@ -58,17 +60,20 @@ type Summary struct {
 	PerClass         []ClassSummary // by name
 	WorstQuarter     *Quarter       // set if the run has an SLO and its arrivals span more than a quarter of an hour
 	Expected         *Expected      // set in a simulation whose latency model has known errors
-	Meets            *bool          // set in a whole run with an SLA: it reaches the required attainment, and no queue grows or stands
-	Logged           *Logged        // set if a log with measured times is simulated at its own load
 
-	// KnowsPrefixes reports that the trace says which prompts share a prefix. It is false in a summary that was read.
+	// Meets reports whether the run reaches the required attainment without a growing or standing queue. It is set only
+	// for a whole run with an SLA.
+	Meets  *bool
+	Logged *Logged // set if a log with measured times is simulated at its own load
+
+	// KnowsPrefixes reports that the trace says which prompts share a prefix. It is false in a summary read from JSON.
 	KnowsPrefixes bool
 
-	unboundedWaitMs float64 // the mean wait in the servers that the SLO does not limit, until [Summary.SetLoad]
+	unboundedWaitMs float64 // mean wait in the servers that the SLO does not limit; [Summary.SetLoad] resets it
 
-	queuesForSlots  bool     // the Queue is that of arrivals which wait for a slot
-	isQueueRestated bool     // the Queue is that under another SLO, by [Queues.Restate]
-	legacyPeriods   Findings // in place of the worst periods, which older versions did not store
+	queuesForSlots  bool     // Queue includes the wait for a concurrency slot
+	isQueueRestated bool     // [Queues.Restate] has recomputed Queue under another SLO
+	legacyPeriods   Findings // overload findings of an older summary, which has no WorstPeriod
 }
 
 // Accounting counts every request of the trace by outcome:
@@ -128,9 +133,9 @@ type BucketSummary struct {
 	Preemptions     int64
 	Passes          int64
 	BusyMs          float64 // passes of all its instances
-	Utilisation     float64 // BusyMs / (instances × DurationMs)
+	Utilisation     float64 // BusyMs / the total time for which its instances existed
 	Saturation      Saturation
-	WorstPeriod     *Period // nil unless requests queued for long; also in a closed loop and in summaries of older versions
+	WorstPeriod     *Period // nil without long queueing, in a closed loop, and in older summaries
 
 	isImbalanced bool // its router left some instances underused
 }
@@ -147,7 +152,7 @@ type InstanceSummary struct {
 	MeanTTFTMs   float64
 	Passes       int64
 	BusyMs       float64
-	BusyShare    float64 // BusyMs / DurationMs
+	BusyShare    float64 // BusyMs / the part of DurationMs in which it existed
 	Pool         string  // prefill or decode; "" if it does both
 }
 

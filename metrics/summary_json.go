@@ -62,8 +62,7 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 // fields lists the JSON keys of a summary in order, with pointers to their values. Keys without a
 // struct field are derived.
 func (s *Summary) fields() []jsonField {
-	return slices.Concat(s.headFields(), s.totalFields(),
-		s.costFields(), s.goodputFields(), s.reuseFields(),
+	return slices.Concat(s.headFields(), s.totalFields(), s.costFields(), s.goodputFields(), s.reuseFields(),
 		s.Latencies.fields(), s.Elapsed.fields(), s.detailFields())
 }
 
@@ -164,7 +163,6 @@ func (s *Summary) detailFields() []jsonField {
 	}
 }
 
-// fields returns the keys of the distributions.
 func (l *Latencies) fields() []jsonField {
 	var fields []jsonField
 	for _, d := range l.distributions() {
@@ -179,7 +177,6 @@ type namedDistribution struct {
 	*Distribution
 }
 
-// distributions lists the distributions.
 func (l *Latencies) distributions() []namedDistribution {
 	return []namedDistribution{
 		{"ttft", "_ms", &l.TTFT},
@@ -191,7 +188,6 @@ func (l *Latencies) distributions() []namedDistribution {
 	}
 }
 
-// fields returns the keys of one distribution.
 func (d *Distribution) fields(name, unit string) []jsonField {
 	samples := "num_" + name + "_samples"
 	name += unit

@@ -21,11 +21,9 @@ func bucketLatencyTable(s *Summary, width int) []string {
 		b := &s.PerBucket[i]
 		l := &b.Latencies
 		t.Add(b.Name, b.Requests, b.Completed,
-			formatNumber(l.TTFT.Mean),
-			formatNumber(l.TTFT.P99),
+			formatNumber(l.TTFT.Mean), formatNumber(l.TTFT.P99),
 			formatNumber(l.TPOT.Mean),
-			formatNumber(l.E2E.Mean),
-			formatNumber(l.E2E.P99))
+			formatNumber(l.E2E.Mean), formatNumber(l.E2E.P99))
 	}
 	if n := s.Accounting.Reasons[Rejected.String()][NoBucket]; n > 0 {
 		t.Add("(no bucket)", n, 0, "–", "–", "–", "–", "–")

@@ -15,8 +15,8 @@ type Setup struct {
 	TempDir    string // for samples that do not fit in memory; "": the default temporary folder
 	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and ratios.
 	Tasks *Tasks
-	// Classes has the calls in the trace of each class that gets metrics of its own, and under "" those
-	// of all others. It is nil for a run without classes.
+	// Classes maps each class that gets its own metrics to its number of calls in the trace. The key "" counts all
+	// other calls. It is nil for a run without classes.
 	Classes map[string]int
 }
 
@@ -138,7 +138,6 @@ func (t *Tally) validateRow(r *Row) error {
 	return nil
 }
 
-// countOutcome counts a row's outcome.
 func (t *Tally) countOutcome(r *Row) {
 	t.preemptions += int64(r.Preemptions)
 	t.accounting.Offered++
@@ -153,7 +152,6 @@ func (t *Tally) countOutcome(r *Row) {
 	}
 }
 
-// counterFor returns the counter of a status.
 func (a *Accounting) counterFor(s Status) *int64 {
 	switch s {
 	case Completed:
@@ -168,7 +166,6 @@ func (a *Accounting) counterFor(s Status) *int64 {
 	return &a.Unfinished
 }
 
-// countReason adds n requests to the count of an outcome and reason.
 func (a *Accounting) countReason(outcome string, reason Reason, n int64) {
 	if a.Reasons[outcome] == nil {
 		a.Reasons[outcome] = map[Reason]int64{}

@@ -81,7 +81,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	return s, err
 }
 
-// finishAccounting completes the accounting.
+// finishAccounting sets a to the tally's counts plus the unreleased requests, and checks that they add up to the trace.
 func (t *Tally) finishAccounting(a *Accounting, run Run) error {
 	*a = t.accounting
 	a.InTrace = run.InTrace
@@ -122,15 +122,10 @@ func (t *Tally) fillThroughput(s *Summary) {
 	s.FirstReuse = ratio(float64(inWindow.cachedFirst), float64(inWindow.inputTokens))
 
 	if t.setup.SLA != nil {
-		s.Goodput = &Goodput{
-			*t.setup.SLA,
-			t.numGood,
-			perSecond(inWindow.goodputCalls),
-			perSecond(inWindow.goodputTokens),
-		}
+		s.Goodput = &Goodput{*t.setup.SLA, t.numGood, perSecond(inWindow.goodputCalls), perSecond(inWindow.goodputTokens)}
 
-		// Only calls that have ended can be checked against the SLO, so their fraction of good tokens stands for all
-		// calls.
+		// Only calls that have ended can be checked against the SLO, so apply their fraction of good tokens to the
+		// window's whole output.
 		if inWindow.Windowed && inWindow.outputTokens > 0 {
 			s.Goodput.OutputRate = s.OutputRate * (float64(inWindow.goodputTokens) / float64(inWindow.outputTokens))
 		}
@@ -151,15 +146,12 @@ func (t *Tally) fillLatencies(s *Summary, uses []Use) (err error) {
 		s.Latencies = s.PerBucket[0].Latencies
 		return nil
 	}
-	s.Latencies, err = t.latenciesOf(
-		t.buckets,
-		t.latencySums,
-		instanceGapMoments(uses, func(Use) bool { return true }),
-	)
+	s.Latencies, err = t.latenciesOf(t.buckets, t.latencySums, instanceGapMoments(uses, func(Use) bool { return true }))
 	return err
 }
 
-// latenciesOf computes the distributions of some groups. gaps are the moments of the whole run.
+// latenciesOf computes the distributions over the given groups. gaps holds the moments of their inter-token gaps over
+// the whole run.
 func (t *Tally) latenciesOf(
 	groups []*groupTally, sums [numRequestMetrics]float64, gaps gapMoments,
 ) (latencies Latencies, err error) {
@@ -195,7 +187,7 @@ func (t *Tally) latenciesOf(
 	return latencies, err
 }
 
-// instanceGapMoments merges the gaps of some instances, in order.
+// instanceGapMoments merges the gap moments of the instances that include selects, in order.
 func instanceGapMoments(uses []Use, include func(Use) bool) (m gapMoments) {
 	for _, u := range uses {
 		if u.Gaps != nil && include(u) {
@@ -255,7 +247,6 @@ func (t *Tally) fillBreakdowns(s *Summary, uses []Use) error {
 	return t.fillPools(s, uses)
 }
 
-// summarizeBucket computes the metrics of one bucket.
 func (t *Tally) summarizeBucket(
 	bucket int, g *groupTally, uses []Use, durationMs float64,
 ) (summary BucketSummary, err error) {

@@ -25,7 +25,7 @@ type Task struct {
 	CachedTokens              int64 // -1 if a server did not report them for some call
 
 	Resumed  bool // a snapshot skipped its start, so its times are excluded from means
-	Measured bool // it ended inside the window or, under bounds for tasks, started inside it
+	Measured bool // it ended inside the window or, with an SLO for tasks, started inside it
 }
 
 // MakespanMs returns the task's end-to-end duration.
@@ -47,7 +47,6 @@ type OpenTask struct {
 	isClosed       bool // the driver releases no further call
 }
 
-// addCall counts the row of a call.
 func (t *OpenTask) addCall(r *Row, modelMs float64) {
 	t.pendingCalls--
 	t.callSpans = append(t.callSpans, Span{r.ArrivalMs, r.EndMs - r.ArrivalMs})
@@ -62,7 +61,8 @@ func (t *OpenTask) addCall(r *Row, modelMs float64) {
 	t.hasLostCall = t.hasLostCall || (r.Status != Completed && r.Status != Unfinished)
 	t.hasClippedCall = t.hasClippedCall || r.Reason == ContextClipped
 
-	// A call that was served without a recorded admission has no count of cached tokens, so the task's is unknown.
+	// A call without a recorded admission has no count of cached tokens. Unless the call was rejected, that makes the
+	// task's count unknown.
 	if r.Status != Rejected && r.Admissions == 0 {
 		t.CachedTokens = -1
 	} else if t.CachedTokens >= 0 {

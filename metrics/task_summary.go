@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// TaskSummary is the key `tasks` of summary.json; docs/outputs.md has the formulas. The first four
-// counts cover the whole run. The other fields cover tasks and calls that ended inside the window.
+// TaskSummary is the key `tasks` of summary.json; docs/outputs.md has the formulas. Released, Completed, Failed and
+// Unfinished cover the whole run. The other fields cover tasks and calls that ended inside the window.
 type TaskSummary struct {
 	Released, Completed, Failed, Unfinished int64
 
@@ -38,7 +38,8 @@ type TaskSummary struct {
 
 	findings   Findings
 	endedTasks int64 // tasks of a population that ended inside the window, also failed and resumed ones
-	// The calls of the tasks that Targets counts, and of those that missed a bound.
+	// sloTaskCalls counts the calls of the tasks in Targets, and missedTaskCalls the calls of those tasks that missed
+	// the SLO.
 	sloTaskCalls, missedTaskCalls int
 }
 
@@ -108,14 +109,15 @@ func (s *TaskSummary) users() int {
 	return s.Profile.Users
 }
 
-// TaskTimeMs returns the mean time of a population's tasks by Little's law: the users divided by the rate
-// at which tasks end. It is NaN for other loads, if no task ended, and in a summary that was read.
+// TaskTimeMs returns the mean task time in a steady population of users, by Little's law: the users divided by the rate
+// at which tasks end. It is NaN for other loads, if no task ended, and in a summary read from JSON.
 func (s *TaskSummary) TaskTimeMs() float64 {
 	return ratio(float64(s.users())*(s.EndMs-s.StartMs), float64(s.endedTasks))
 }
 
-// adjustForPopulation corrects the metrics that count only the tasks which began and ended in the run. If those
-// are clearly shorter than the task time, their distributions would mislead, and are left out.
+// adjustForPopulation corrects for the bias of sampling only the tasks that both began and ended in the run. It derives
+// PerUser from the task rate instead. Without an SLO for tasks, it also clears the task distributions if their mean is
+// well below TaskTimeMs, since they would mislead.
 func (s *TaskSummary) adjustForPopulation() {
 	const tolerance = 1.25
 	s.PerUser = s.PerHour / float64(s.users())
@@ -126,7 +128,7 @@ func (s *TaskSummary) adjustForPopulation() {
 	}
 }
 
-// minSampleTasks is the task count below which a part of a run is too small a sample.
+// minSampleTasks is the number of completed tasks below which a window is too small a sample.
 const minSampleTasks = 20
 
 // finish derives rates and findings. wantedMs is the configured length of the window, and derived
@@ -143,9 +145,7 @@ func (s *TaskSummary) finish(gpus, wantedMs float64, derived bool) {
 
 	s.OutputRate = ratio(float64(s.OutputTokens)*1000, windowMs)
 	s.Interactivity = ratio(1000, s.PerToken.P90)
-	s.Reuse = slices.DeleteFunc(slices.Clone(s.Reuse), func(g TurnReuse) bool {
-		return g.InputTokens == 0
-	})
+	s.Reuse = slices.DeleteFunc(slices.Clone(s.Reuse), func(g TurnReuse) bool { return g.InputTokens == 0 })
 	for i, g := range s.Reuse {
 		s.Reuse[i].Ratio = float64(g.CachedTokens) / float64(g.InputTokens)
 	}
@@ -156,7 +156,8 @@ func (s *TaskSummary) finish(gpus, wantedMs float64, derived bool) {
 	}
 }
 
-// windowFindings returns the findings about the window.
+// windowFindings returns the findings about the SLO for tasks, the window and the drain. Its arguments are those of
+// finish.
 func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings Findings) {
 	const nearlyAll = 0.99 // fraction of the window, since the last arrival comes a little before its end
 	s.Targets.addFindings(&findings)
@@ -177,8 +178,7 @@ func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings F
 	case isShort:
 		findings.Add("short_window",
 			"The run ended %s into a window of %s, so the figures include the falling load at its end; %s.",
-			human.Duration(windowMs),
-			human.Duration(wantedMs),
+			human.Duration(windowMs), human.Duration(wantedMs),
 			advice.On("metrics.window_s", "shorten the window, raise a --limit or use a longer trace"))
 	}
 
@@ -234,7 +234,8 @@ func (s *TaskSummary) fields() []jsonField {
 	)
 }
 
-// rateBasis names the source of a rate of tasks that is not the count of the window.
+// rateBasis returns a phrase that says where PerHour comes from, or "" if it is the rate of tasks completed in the
+// window.
 func (s *TaskSummary) rateBasis() string {
 	hours := (s.EndMs - s.StartMs) / 3.6e6
 	if s.users() > 0 && math.Abs(float64(s.PerHour*hours)-float64(s.Measured)) > 0.5 {
@@ -255,11 +256,12 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 		}
 	}
 
-	allEnded := s.Failed == 0 && (s.Unfinished == 0 || s.users() > 0) // the end of a run finds every user in a task
+	allEnded := s.Failed == 0 && (s.Unfinished == 0 || s.users() > 0) // each user is still in a task when a run ends
 	addIf(!brief || !allEnded, "tasks", fmt.Sprintf("%d started: %d completed, %d failed, %d unfinished",
 		s.Released, s.Completed, s.Failed, s.Unfinished))
 
-	// The load's task time also covers the tasks that the run's start and end cut, unlike the makespans.
+	// Prefer the load's task time. Unlike the makespans, it also covers the tasks that are cut off by the run's start
+	// or end.
 	label := "task time"
 	meanS := s.Makespan.Mean / 1000
 	if load != nil && load.TaskS != nil {
@@ -276,13 +278,11 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 		rows = append(rows, [2]string{"profile", s.Profile.format()})
 	}
 	addIf(s.Windowed, "window",
-		"%s to %s s: "+human.Plural(int(s.Measured), "task")+
-			", "+human.Plural(int(s.Calls), "call")+
+		"%s to %s s: "+human.Plural(int(s.Measured), "task")+", "+human.Plural(int(s.Calls), "call")+
 			", %s output tokens/s; p90 TTFT %s ms, TPOT %s ms, E2E %s ms",
 		s.StartMs/1000, s.EndMs/1000, s.OutputRate, s.TTFT.P90, s.TPOT.P90, s.E2E.P90)
 	addIf(s.Makespan.N > 0, label, "mean %s s (model %s, tools %s, waiting %s), p90 %s s",
-		s.Makespan.Mean/1000, s.InModel.Mean/1000, s.InTools.Mean/1000,
-		s.Waiting.Mean/1000, s.Makespan.P90/1000)
+		s.Makespan.Mean/1000, s.InModel.Mean/1000, s.InTools.Mean/1000, s.Waiting.Mean/1000, s.Makespan.P90/1000)
 	addIf(s.Measured > 0, "tasks/hour", "%s"+s.rateBasis()+"; %s per user, %s per GPU; E2E interactivity %s tokens/s",
 		s.PerHour, s.PerUser, s.PerGPU, s.Interactivity)
 	// A profile cuts long pauses, which would count as moves.

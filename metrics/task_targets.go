@@ -15,7 +15,7 @@ type TaskTargets struct {
 	Lost        int64 // they lost a call, or an answer was cut short
 	Unfinished  int64 // the run ended first
 
-	Slowdown Distribution // makespan ÷ makespan alone, for completed tasks; empty without a bound on it
+	Slowdown Distribution // completed tasks' makespan ÷ makespan when run alone; empty without SLA.Slowdown
 }
 
 // Attainment returns the fraction of the tasks that met every bound, or NaN without tasks.
@@ -40,7 +40,6 @@ func (t *TaskTargets) fields() []jsonField {
 // BoundsTasks reports whether there is a bound for tasks. s may be nil.
 func (s *SLA) BoundsTasks() bool { return s != nil && (s.MakespanMs != nil || s.Slowdown != nil) }
 
-// formatTaskBounds formats the bounds for tasks.
 func (s *SLA) formatTaskBounds() string {
 	var bounds []string
 	if s.MakespanMs != nil {
@@ -52,8 +51,8 @@ func (s *SLA) formatTaskBounds() string {
 	return strings.Join(bounds, " and ")
 }
 
-// Judge checks the tasks against the bounds for tasks that sla has, if any. It is called before the
-// first Add. For a bound on the slowdown, aloneMs returns the makespan of a task alone, or NaN.
+// Judge makes t check each task against the task bounds of sla, if there are any. Call it before the first Add. aloneMs
+// is needed for a bound on the slowdown: it returns a task's makespan when run alone, or NaN.
 func (t *Tasks) Judge(sla *SLA, aloneMs func(task string) float64) {
 	if sla.BoundsTasks() {
 		t.sla = sla
@@ -62,7 +61,8 @@ func (t *Tasks) Judge(sla *SLA, aloneMs func(task string) float64) {
 	}
 }
 
-// startsInside reports whether a task started inside the window, and not in a profile's overtime.
+// startsInside reports whether a task started inside the window. Resumed tasks and those started in a profile's
+// overtime do not count.
 func (t *Tasks) startsInside(task *Task) bool {
 	const roundingMs = 1e-6
 	if p := t.summary.Profile; p != nil && task.StartMs >= p.CutOffMs-p.OvertimeMs-roundingMs {
@@ -113,7 +113,7 @@ func (t *Tasks) withinBounds(task *Task) bool {
 	return good && slowdown*(1-rounding) <= *t.sla.Slowdown
 }
 
-// addFindings adds the findings about tasks that could not be judged.
+// addFindings warns if no task started inside the window, or if the run cut some off. t may be nil.
 func (t *TaskTargets) addFindings(findings *Findings) {
 	switch {
 	case t == nil:
@@ -127,8 +127,8 @@ func (t *TaskTargets) addFindings(findings *Findings) {
 	}
 }
 
-// longTaskFindings warns if the few tasks that miss their bounds make most of the calls, as the workers of a batch
-// job do beside chat.
+// longTaskFindings warns if the few tasks that miss their bounds make most of the calls, as when the workers of a batch
+// job share a fleet with chat traffic.
 func (s *TaskSummary) longTaskFindings() (findings Findings) {
 	const fewMisses = 0.1
 	targets := s.Targets
@@ -142,7 +142,7 @@ func (s *TaskSummary) longTaskFindings() (findings Findings) {
 	return findings
 }
 
-// taskTargets returns the result for the bounds for tasks, or nil.
+// taskTargets returns nil without an SLO for tasks.
 func (s *Summary) taskTargets() *TaskTargets {
 	if s.Tasks == nil {
 		return nil

@@ -56,12 +56,12 @@ func (w Window) Validate() error {
 	return problems.Err()
 }
 
-// measureWindow is a window on the clock of a run.
+// measureWindow is a [Window] converted to times of the run.
 type measureWindow struct {
 	startMs, lengthMs        float64
 	excludesStart            bool // an end at exactly startMs belongs to the warm-up
 	isLimited                bool // it is not the whole run
-	hasPriming, primingEnded bool // a snapshot has sent priming calls; they have ended
+	hasPriming, primingEnded bool // whether a snapshot's priming calls were sent, and have ended
 
 	// While awaitedTasks > 0, the start is unknown: it is the time at which that many tasks have ended. Ends arrive out
 	// of order, but once that many are known, their maximum is an upper bound.
@@ -84,7 +84,7 @@ func newMeasureWindow(w Window) measureWindow {
 	return window
 }
 
-// addTaskEnd records the end of a task.
+// addTaskEnd counts the end of a task towards a warm-up that is measured in tasks.
 func (w *measureWindow) addTaskEnd(atMs float64) {
 	if w.awaitedTasks == 0 {
 		return
@@ -95,8 +95,8 @@ func (w *measureWindow) addTaskEnd(atMs float64) {
 	}
 }
 
-// resolveStart fixes the start if the task ends before nowMs determine it, and reports whether the start is known. With
-// too few tasks at the end of the run (+Inf), the window never starts.
+// resolveStart sets startMs once the tasks that ended before nowMs determine it. It returns false while more tasks are
+// awaited. nowMs is +Inf at the end of the run; if too few tasks have ended by then, the window never starts.
 func (w *measureWindow) resolveStart(nowMs float64) bool {
 	w.primingEnded = w.primingEnded || math.IsInf(nowMs, 1)
 	switch {
@@ -117,7 +117,6 @@ func (w *measureWindow) isStartFinal() bool {
 
 func (w *measureWindow) endMs() float64 { return w.startMs + w.lengthMs }
 
-// inWarmUp reports whether atMs belongs to the warm-up.
 func (w *measureWindow) inWarmUp(atMs float64) bool { return w.excludesStart && atMs <= w.startMs }
 
 func (w *measureWindow) contains(atMs float64) bool { return !w.inWarmUp(atMs) && atMs <= w.endMs() }

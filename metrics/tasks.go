@@ -17,7 +17,7 @@ type Tasks struct {
 	OnEnd   func(*OpenTask)
 	// OnJudged is an optional hook for each task that [Tasks.Judge] counts, in order of their starts.
 	OnJudged func(startMs float64, good bool)
-	// DerivedWindow says that nobody has set the length of the window, so no finding names it.
+	// DerivedWindow is set if the user did not choose the length of the window, so findings do not suggest changing it.
 	DerivedWindow bool
 
 	sla     *SLA // nil without bounds for tasks
@@ -197,16 +197,15 @@ func (t *Tasks) countEnded(nowMs float64) {
 	t.pendingResults = t.pendingResults[:0]
 
 	// Tasks are counted in order of release, up to the first one that is still open.
-	for ; len(t.openTasks) > 0 &&
-		t.openTasks[0].Status != Open; t.openTasks = t.openTasks[1:] {
+	for ; len(t.openTasks) > 0 && t.openTasks[0].Status != Open; t.openTasks = t.openTasks[1:] {
 		task := &t.openTasks[0].Task
 		task.Measured = task.Status != Unfinished && t.window.contains(task.EndMs)
 		t.lastEndMs = max(t.lastEndMs, task.EndMs)
 		t.summary.countTask(task)
 		sampled := task.Measured && !task.Resumed
 
-		// Under an SLO for tasks, sample by start time. All tasks that start inside the window run to their end, so
-		// long tasks are fairly represented.
+		// With an SLO for tasks, sample by start time, so that long tasks are fairly represented. The run normally
+		// continues until the tasks that started inside the window have ended.
 		if t.sla != nil {
 			sampled = t.startsInside(task)
 			task.Measured = sampled
@@ -224,7 +223,7 @@ func (t *Tasks) countEnded(nowMs float64) {
 	}
 }
 
-// addSamples adds values to consecutive metrics, starting at first. It skips NaN.
+// addSamples adds values to consecutive metrics, starting at firstMetric. It skips NaN.
 func (t *Tasks) addSamples(firstMetric int, values ...float64) {
 	for i, v := range values {
 		if !math.IsNaN(v) && t.err == nil {

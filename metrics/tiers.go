@@ -13,12 +13,12 @@ type StorageSummary struct {
 	UsedGiB    float64 `json:"used_gib"` // at the end
 	WrittenGiB float64 `json:"written_gib"`
 	ReadGiB    float64 `json:"read_gib"`
-	// RewrittenBlocks counts the blocks that were requested again after their eviction, at least.
+	// RewrittenBlocks is a lower bound on the number of blocks that were requested again after their eviction.
 	RewrittenBlocks int64   `json:"rewritten_blocks"`
 	LinkBusyShare   float64 `json:"link_busy_share"` // link utilization of the busiest store
 }
 
-// shownTiers lists the tiers of the tables.
+// shownTiers lists the cache tiers that tables show. The shared store is included only if some bucket has one.
 func shownTiers(buckets []BucketSummary) []tier.Tier {
 	return tier.Shown(slices.ContainsFunc(buckets, func(b BucketSummary) bool { return b.Storage != nil }))
 }
@@ -49,7 +49,7 @@ func (t *Tiers) Found() (blocks int32) {
 	return blocks
 }
 
-// setUnknown marks the counts of all tiers as unknown.
+// setUnknown sets the tiers' counts to -1, except Storage, which is 0 when unknown.
 func (t *Tiers) setUnknown() {
 	for source := range tier.Count {
 		*t.From(source) = -1

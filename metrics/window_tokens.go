@@ -2,8 +2,8 @@ package metrics
 
 import "math"
 
-// windowTokens counts the tokens that are produced inside a window. The tokens of the calls that end there would be too
-// few while a load builds up, because the short calls end first.
+// windowTokens counts the tokens that are produced inside a window. Summing the calls that end inside the window would
+// undercount while a load builds up, because short calls end first.
 type windowTokens struct {
 	inputTokens       float64 // of the prompts whose first token falls inside
 	timedOutputTokens float64 // output tokens with a known time: first ones, and responses that came in one piece
@@ -13,7 +13,8 @@ type windowTokens struct {
 	lastTokenMs  float64 // the latest token of any call
 }
 
-// decodeTime sums the time that calls decode inside a window, and their tokens if each call had an even pace.
+// decodeTime sums the time that calls spend decoding inside a window, and their tokens in that time, assuming that each
+// call has an even pace.
 type decodeTime struct{ ms, tokens float64 }
 
 // add counts a call that has completed, or that the planned end of the run has cut off.
@@ -51,8 +52,9 @@ func (t *windowTokens) add(r *Row, window *measureWindow) {
 	d.tokens += float64(laterTokens * (insideMs / (r.LastMs - r.FirstMs)))
 }
 
-// outputTokens returns the output tokens. If the load stops with the window, the calls that outlast it speed up. Inside
-// it they therefore count as no faster than the others.
+// outputTokens estimates the output tokens produced inside the window. If the load stops with the window, the calls
+// that are still running speed up, so their mean pace is too high for the window. It is therefore capped at the pace of
+// the calls that end inside.
 func (t *windowTokens) outputTokens() float64 {
 	outlasting := t.endingAfter.tokens
 	if t.endingInside.ms > 0 {
@@ -61,7 +63,7 @@ func (t *windowTokens) outputTokens() float64 {
 	return t.timedOutputTokens + t.endingInside.tokens + outlasting
 }
 
-// tokenRates returns the tokens per second of a run whose last event of some kind was at lastTokenMs.
+// tokenRates returns the tokens per second of the measurement. lastMs is as in windowEndMs.
 func (t *windowTally) tokenRates(lastMs float64) (input, output, total float64) {
 	input = float64(t.inputTokens)
 	output = float64(t.outputTokens)

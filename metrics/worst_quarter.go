@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// The measured requests are counted in quarters of an hour from the first arrival. Shorter windows would
-// warn of sound fleets on the public traces.
+// The measured requests are counted in quarters of an hour from the first arrival. On the public traces, shorter
+// periods would cause warnings about healthy fleets.
 const (
 	quarterMs          = 15 * 60_000
-	minQuarterRequests = 100 // a window with fewer does not count
+	minQuarterRequests = 100 // a quarter with fewer does not count
 )
 
 // Quarter is a quarter of an hour of arrivals: `worst_quarter` in summary.json.
@@ -25,9 +25,9 @@ type Quarter struct {
 // quarterTracker finds the worst quarter of an hour among requests that come in order of arrival.
 type quarterTracker struct {
 	firstArrivalMs float64
-	numQuarters    int     // windows with a request
-	quarterIndex   float64 // of the open window
-	requests, good int64   // in the open window
+	numQuarters    int     // quarters with a request
+	quarterIndex   float64 // of the current quarter
+	requests, good int64   // in the current quarter
 	worst          *Quarter
 }
 
@@ -63,9 +63,9 @@ func (q *quarterTracker) endQuarter() {
 	q.good = 0
 }
 
-// addToSummary sets the worst quarter of an hour in a run that has an SLO and several quarters, and adds a finding if
-// the mean hides that quarter. Nobody takes a run below minMean for a sound one. A closed loop has no peaks, so if its
-// last requests fare worst, the fleet may be falling behind for good.
+// addToSummary sets s.WorstQuarter in a run that has an SLO and several quarters, and adds a finding if the mean
+// attainment hides that quarter. A run whose mean is below minMean is obviously failing, and needs no finding. A closed
+// loop has no peaks, so if its last quarter is the worst, the fleet may be falling behind permanently.
 func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	const minMean, minDip, rounding = 0.8, 0.1, 1e-12
 	q.endQuarter()
@@ -82,8 +82,7 @@ func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 	case hidden && closedLoop && isLast:
 		s.Findings.Add("peak_missed",
 			"The last %s requests have an SLO attainment of only %s, against %s in the whole run, so this load may not be sustainable: %s.",
-			human.Count(float64(q.worst.Requests)),
-			human.Attainment(q.worst.Attainment), human.Attainment(mean),
+			human.Count(float64(q.worst.Requests)), human.Attainment(q.worst.Attainment), human.Attainment(mean),
 			advice.On("metrics.window_s",
 				"measure for hours, as with --set metrics.window_s=10800, or take a lower load"))
 	case hidden:

@@ -28,7 +28,7 @@ func newLookupBacklog(r *Recorder) lookupBacklog {
 	return lookupBacklog{r, gcm}
 }
 
-// put writes a lookup. It returns nil if that fails.
+// put writes a lookup to the blob file, and its location to the journal. It returns that location, or nil on failure.
 func (b lookupBacklog) put(lookup *idLookup) *journal.PendingLookup {
 	text, err := json.Marshal(lookup)
 	if err != nil { // the request is not JSON, so it has no ids
@@ -54,7 +54,6 @@ func (b lookupBacklog) put(lookup *idLookup) *journal.PendingLookup {
 	return parked
 }
 
-// get reads a lookup back.
 func (b lookupBacklog) get(parked *journal.PendingLookup) (*idLookup, error) {
 	f, err := os.Open(journal.BlobPath(b.recorder.opts.Journal))
 	if err != nil {

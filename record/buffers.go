@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/sse"
 )
 
-// copyBuffers holds the buffers for copying responses.
+// copyBuffers supplies the buffers with which the proxy copies responses, and each call's pendingChunk.
 var copyBuffers bufferPool
 
 // bufferPool implements [net/http/httputil.BufferPool].

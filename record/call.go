@@ -25,11 +25,11 @@ type call struct {
 	identity          journal.Identity
 	attempt           int32
 	startMs           float64
-	body              []byte       // decoded, once the request is parsed
+	body              []byte       // decompressed, once the request is parsed
 	header            http.Header  // request headers, for /tokenize; never written to disk
 	addedFields       *addedFields // the fields added to ask for token ids; nil if the request is forwarded unchanged
 	rejectedFieldSets []idFieldSet // the sets of such fields that the server has rejected for this call
-	inflatedBytes     int          // reserved for a decoded request; -1: it was too large
+	inflatedBytes     int          // reserved for the decompressed request; -1 if the request was too large
 	secrets           []string
 	request           *wire.Request
 	requestParsed     chan struct{} // closed once request is set
@@ -89,31 +89,30 @@ func (r *Recorder) beginCall(api wire.API, req *http.Request, body []byte, pathS
 	return c
 }
 
-// inflateRequest decompresses the request. If that fails, rejecting it is left to the server.
+// inflateRequest decompresses the request. A request that cannot be decompressed is left for the server to reject.
 func (c *call) inflateRequest(encoding string) {
 	if encoding == "" {
 		return
 	}
 	switch text, err := decompress(c.body, encoding, c.recorder.opts.MaxCallBytes); {
-	case errors.Is(err, errTooLarge) ||
-		(err == nil && !c.recorder.resizeReservation(&c.inflatedBytes, len(text))):
+	case errors.Is(err, errTooLarge) || (err == nil && !c.recorder.resizeReservation(&c.inflatedBytes, len(text))):
 		c.inflatedBytes = -1
 	case err == nil:
 		c.body = text
 	}
 }
 
-// markSent records the time at which the request is forwarded.
+// markSent moves the call's start to now, when the request is forwarded.
 func (c *call) markSent() { c.startMs = c.recorder.nowMs() }
 
-// guard runs work for the call, and marks the call if that panics.
+// guard runs work for the call, and sets c.panicked if the work panics.
 func (c *call) guard(work func()) {
 	if !c.recorder.guard(work) {
 		c.panicked.Store(true)
 	}
 }
 
-// markUnreachable records that the server did not respond.
+// markUnreachable records that no response came. A cancelled request does not count as a failure of the server.
 func (c *call) markUnreachable(err error) {
 	c.lastByteMs = c.recorder.nowMs()
 	if !errors.Is(err, context.Canceled) {

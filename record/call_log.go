@@ -30,7 +30,8 @@ type callLogHeader struct {
 	Unrecorded int            `json:"unrecorded,omitempty"` // requests to other endpoints
 	Notes      []string       `json:"notes,omitempty"`
 	Rows       int            `json:"rows,omitempty"`
-	// TasksLeftOut is absent in the logs of recorders that dropped the time of a task's first and last attempts.
+	// TasksLeftOut counts the tasks whose calls are all left out. It is written even if it is 0, because its absence
+	// identifies the logs of older recorders, which dropped the time of a task's first and last attempts.
 	TasksLeftOut int `json:"tasks_left_out"`
 }
 
@@ -65,7 +66,7 @@ type CallRow struct {
 	Exchange json.RawMessage `json:"exchange,omitempty"`
 }
 
-// writeCallLog writes the call log. It calls onRow after each row.
+// writeCallLog creates the file at path, which must not exist. It calls onRow after each row.
 func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, result *Result, onRow func()) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -124,7 +125,6 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 	return errors.Join(err, f.Close())
 }
 
-// rowOf converts a call to its line in the call log.
 func rowOf(c *graph.Call) *CallRow {
 	return &CallRow{
 		Seq:      c.Seq,

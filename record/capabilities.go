@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// vLLM builds its OpenAPI document on first request, which can take many seconds. The recorder's startup waits for
-	// the document until maxStartupWait after the fetch began, and a call waits until maxCallWait after it began.
+	// vLLM builds its OpenAPI document on first request, which can take many seconds. The recorder's startup waits at
+	// most maxStartupWait for the document, and a call at most maxCallWait. Both count from the start of the fetch.
 	maxStartupWait, maxCallWait = time.Second, 100 * time.Millisecond
 	// fetchTimeout bounds the fetch. A slower server is treated as having no document.
 	fetchTimeout = time.Minute
-	// fetchRetryDelay is the retry delay for a server that is not ready.
+	// fetchRetryDelay is the pause after a status of 500 or above, as from a server that is not ready.
 	fetchRetryDelay = 10 * time.Second
-	// maxPageBytes limits the document's size in bytes.
+	// maxPageBytes limits how much of each page of the server is read.
 	maxPageBytes = 16 << 20
 )
 
@@ -47,8 +47,8 @@ type capabilities struct {
 	isLoading      bool                     // the fetch is still running
 }
 
-// get returns the server's capabilities, which are empty until known. It waits for a running fetch, but no longer than
-// until maxWait after that fetch began.
+// get returns the server's capabilities, which are empty until known. It starts a fetch if one is needed, and waits for
+// a running fetch until at most maxWait after its start.
 func (c *capabilityCache) get(ctx context.Context, maxWait time.Duration) capabilities {
 	if done, started := c.startFetch(); done != nil {
 		timeout := time.NewTimer(maxWait - time.Since(started))
@@ -97,8 +97,8 @@ func (c *capabilityCache) update(done chan struct{}) {
 	c.retryAt = retryAt
 }
 
-// fetch reads the OpenAPI document. If the server is not ready, caps is nil and retryAt is the time of
-// the next attempt.
+// fetch reads the OpenAPI document. If the server is unreachable or not ready, caps is nil and retryAt is the earliest
+// time for the next attempt.
 func (c *capabilityCache) fetch() (caps *capabilities, retryAt time.Time) {
 	switch text, status, err := c.recorder.getPage("/openapi.json"); {
 	case err != nil && !errors.Is(err, context.DeadlineExceeded):
@@ -155,8 +155,7 @@ func parseCapabilities(doc gjson.Result) *capabilities {
 			return true
 		}
 
-		api, schema :=
-			wire.APIOf(http.MethodPost, path.Str),
+		api, schema := wire.APIOf(http.MethodPost, path.Str),
 			item.Get(`post.requestBody.content.application/json.schema`)
 		if api == "" {
 			return true

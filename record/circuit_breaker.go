@@ -22,7 +22,6 @@ type circuitBreaker struct {
 	warningReported     bool
 }
 
-// available reports whether the endpoint may be called.
 func (b *circuitBreaker) available(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -45,8 +44,7 @@ func (b *circuitBreaker) observe(status int, now time.Time) (warning string) {
 	case status == 0 || status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
 		b.consecutiveFailures++
 		if b.consecutiveFailures >= maxEndpointFailures {
-			b.retryAt, warning =
-				now.Add(endpointRetryDelay),
+			b.retryAt, warning = now.Add(endpointRetryDelay),
 				fmt.Sprintf("fails (status %d) and is retried once a minute", status)
 			if status == 0 {
 				warning = "does not answer and is retried once a minute"

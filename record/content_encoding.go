@@ -25,7 +25,7 @@ func contentEncoding(h http.Header) string {
 
 var errTooLarge = errors.New("the decoded body is too large")
 
-// decompress decompresses body. It returns errTooLarge if the result exceeds limit bytes.
+// decompress returns errTooLarge if the result exceeds limit bytes.
 func decompress(body []byte, encoding string, limit int) ([]byte, error) {
 	var reader io.Reader = bytes.NewReader(body)
 	switch encoding {

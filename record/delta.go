@@ -57,7 +57,7 @@ type tokenIDs struct {
 // isComplete reports whether both the prompt and the output have ids.
 func (i *tokenIDs) isComplete() bool { return i.inputFrom != "" && i.outputFrom != "" }
 
-// encodeIDs encodes a call's token ids for the journal: the longest prefix of the prompt that an earlier call has
+// encodeIDs encodes a call's token ids for the journal. The longest prefix that the prompt shares with an earlier call
 // becomes a reference to that call (Base and Keep). It returns nil if there are no ids.
 func (e *deltaEncoder) encodeIDs(ids *tokenIDs) *journal.IDs {
 	if ids.inputFrom == "" && ids.outputFrom == "" {

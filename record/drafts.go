@@ -13,8 +13,8 @@ import (
 // draftCounts counts the draft tokens that the server accepts during a recording. It is safe for concurrent use.
 type draftCounts struct {
 	mu            sync.Mutex
-	fromResponses draftreuse.Count  // of the responses that count them
-	baseline      *draftreuse.Count // the server's metrics; nil unless they count them
+	fromResponses draftreuse.Count  // the sum over the responses that report accepted drafts
+	baseline      *draftreuse.Count // the first reading of the server's metrics; nil if they do not count drafts
 }
 
 func (d *draftCounts) add(c draftreuse.Count) {
@@ -30,10 +30,11 @@ func (d *draftCounts) setBaseline(metrics []byte) {
 	d.baseline = serverinfo.Drafts(serverinfo.ParseMetrics(metrics))
 }
 
-// draftsTimeout bounds the requests for the drafts, which delay the end of a recording.
+// draftsTimeout bounds the requests of acceptedDrafts, which delay the end of a recording.
 const draftsTimeout = 3 * time.Second
 
-// acceptedDrafts returns the counts for the header of the trace, or nil if the server has none.
+// acceptedDrafts returns the counts for the header of the trace. It returns nil if the server reported none, or without
+// [Options.DescribeServer].
 func (r *Recorder) acceptedDrafts(ctx context.Context) *trace.Drafts {
 	ctx, cancel := context.WithTimeout(ctx, draftsTimeout)
 	defer cancel()

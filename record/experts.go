@@ -82,8 +82,8 @@ func (w *expertWriter) write(recording *graph.Recording, tracePath string, resul
 func (w *expertWriter) addToResult(result *Result) {
 	result.Experts, result.routeTablePaths = len(w.expertsByNode), w.routeTables.usedPaths
 
-	// If no table came at all and the wait was not cancelled, the server probably writes none, so nothing counts as
-	// lost.
+	// Missing tables count as lost only if another table arrived or the wait was cancelled. Otherwise the server
+	// probably writes none.
 	if w.routeTables.numMissing > 0 && (len(w.routeTables.usedPaths) > 0 || w.routeTables.waitCancelled) {
 		result.Partial += w.routeTables.numMissing
 		result.Incomplete = append(result.Incomplete, fmt.Sprintf(
@@ -110,7 +110,7 @@ func (w *expertWriter) addToResult(result *Result) {
 	}
 }
 
-// addCall writes the rows that a call does not inherit. Unusable rows are skipped.
+// addCall writes the rows that a call does not inherit. If they are unusable, it adds an error to nodeErrors instead.
 func (w *expertWriter) addCall(node *trace.Node, c *graph.Call) {
 	// The prompt starts with Keep tokens of the call that it extends, and inherits their experts as far as they are
 	// known.
@@ -201,7 +201,6 @@ func (w *expertWriter) reportedRows(c *graph.Call) (rows *experts.Table, firstPo
 	return rows, int(c.Experts.From), err
 }
 
-// readBlobRows reads rows from the journal's blob file.
 func (w *expertWriter) readBlobRows(stored *journal.Experts) (*experts.Table, error) {
 	info, err := w.blobs.Stat()
 	if err != nil {

@@ -12,8 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
 
-// fallbackTransport is a transport that hides from the client when a server rejects the fields that the recorder added
-// to ask for token ids (call.addedFields). It sends the request again, with other fields or as the client wrote it.
+// fallbackTransport handles a server's rejection of the fields that the recorder added to ask for token ids
+// (call.addedFields), so that the client does not see it. It sends the request again, with other fields or as the
+// client wrote it.
 type fallbackTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements [http.RoundTripper]. A rejection may also come with status 200, as a short body or as the first
@@ -28,7 +29,7 @@ func (f fallbackTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	if resp.StatusCode < http.StatusBadRequest {
 		const maxRejectionBytes = 1 << 10
 		switch {
-		case c.addedFields.acceptedBefore: // the server has accepted these fields before
+		case c.addedFields.acceptedBefore:
 			return resp, nil
 		case resp.ContentLength < 0: // perhaps a stream, which must not be held back
 			resend := func() (*http.Response, error) { return f.resend(c, req, nil) }
@@ -45,12 +46,12 @@ func (f fallbackTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 		return f.resend(c, req, bodyStart)
 	}
 
-	// The response is no rejection, so the client also gets the bytes that were read here.
+	// The response is not a rejection, so the client also gets the bytes that were read here.
 	resp.Body = readCloser{io.MultiReader(bytes.NewReader(bodyStart), resp.Body), resp.Body}
 	return resp, nil
 }
 
-// mayBeRejection reports whether a response may be a rejection of the added field.
+// mayBeRejection reports whether a response may be a rejection of the added fields.
 func (a *addedFields) mayBeRejection(status int, body []byte) bool {
 	switch status {
 	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden,
@@ -75,9 +76,9 @@ func (a *addedFields) namedInError(text []byte) bool {
 		(gjson.GetBytes(text, "error").Type != gjson.Null || gjson.GetBytes(text, "object").Str == "error")
 }
 
-// resend sends a rejected request again. If the rejection's text reveals the kind of server, the request gets that
-// server's fields; otherwise it gets the next set that was not rejected, or none. If the new request succeeds, later
-// requests of this kind no longer get the rejected fields.
+// resend sends a rejected request again, with the next set of fields that was not rejected, or with none. The
+// rejection's text may reveal the kind of server, and thus which fields to try. If the new request succeeds, later
+// requests of this kind no longer get the rejected fields, unless the server has accepted them before.
 func (f fallbackTransport) resend(c *call, req *http.Request, rejection []byte) (*http.Response, error) {
 	added := c.addedFields
 	req = req.Clone(req.Context())
@@ -103,7 +104,7 @@ func (f fallbackTransport) resend(c *call, req *http.Request, rejection []byte) 
 	return resp, nil
 }
 
-// fallbackStream is a stream with status 200 whose first event may still reject the field.
+// fallbackStream is a stream with status 200 whose first event may still reject the added fields.
 type fallbackStream struct {
 	io.ReadCloser
 	addedFields *addedFields
@@ -115,7 +116,7 @@ type fallbackStream struct {
 func (s *fallbackStream) Read(p []byte) (int, error) {
 	n, err := s.ReadCloser.Read(p)
 	resend := s.resend
-	if resend == nil || !bytes.ContainsRune(p[:n], '{') { // a keep-alive comment
+	if resend == nil || !bytes.ContainsRune(p[:n], '{') { // the first event has passed, or this is a keep-alive comment
 		return n, err
 	}
 

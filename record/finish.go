@@ -31,10 +31,10 @@ type Result struct {
 	routeTablePaths     []string // the server's route tables that were copied into the trace
 	// Lost counts journal entries that could not be written, Damaged lines that could not be read.
 	Lost, Damaged int
-	// Missing counts the answered calls that are not in the trace, and Partial the calls in it whose
-	// token or expert ids were given up.
+	// Missing counts the answered calls that are not in the trace. Partial counts the calls that are in the trace, but
+	// whose token or expert ids could not be obtained.
 	Missing, Partial int
-	// PlayOnly counts those of Missing that lack only their lengths. A [Player] serves them, so they are not lost.
+	// PlayOnly counts the calls in Missing that lack only their lengths. A [Player] serves them, so they are not lost.
 	PlayOnly int
 	// Waiting counts the calls whose ids [LookUp] may still find.
 	Waiting int
@@ -87,7 +87,6 @@ func multipleChoicesNote(calls int) string {
 	return fmt.Sprintf("%d calls asked for several outputs: the trace has the first of each", calls)
 }
 
-// failureReason returns the reason why a call failed.
 func failureReason(c *journal.Call) string {
 	if c.Status >= http.StatusBadRequest {
 		return fmt.Sprint("status ", c.Status)

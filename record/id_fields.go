@@ -25,8 +25,8 @@ func (k requestKind) idFields(d *dialect.Dialect) []string {
 	return d.Ask(k.api == wire.Chat, k.stream)
 }
 
-// longestIDFields returns the longest list of fields of any known server that includes the common field,
-// return_token_ids. The recorder sends these while the server is unknown, so that the first calls get their expert ids
+// longestIDFields returns the longest of the known servers' field lists that include the common field return_token_ids.
+// The recorder sends these fields while the kind of server is unknown, so that the first calls get their expert ids
 // too.
 func (k requestKind) longestIDFields() (longest []string) {
 	for _, d := range dialect.All {
@@ -52,8 +52,8 @@ type addedFields struct {
 	acceptedBefore bool // the server has accepted the fields for this kind
 }
 
-// addIDFields adds the fields that ask for token ids and experts to a request body, if the server
-// supports them. This is the only change that the recorder makes to a request.
+// addIDFields adds the fields that ask for token ids and experts to a request body, if [Options.Ask] allows it and the
+// server may support them. This is the only change that the recorder makes to a request body.
 func (c *call) addIDFields(req *http.Request, body []byte) []byte {
 	r := c.recorder
 	isOpaque := req.Header.Get("Content-Encoding") != "" || wire.Unsupported(req.Method, req.URL.Path)
@@ -62,7 +62,7 @@ func (c *call) addIDFields(req *http.Request, body []byte) []byte {
 	}
 
 	kind := requestKind{c.api, gjson.GetBytes(body, "stream").Bool()}
-	caps := r.capabilities.get(req.Context(), maxCallWait) // what the server's OpenAPI document lists
+	caps := r.capabilities.get(req.Context(), maxCallWait)
 	if caps.idFieldsByKind[kind] == nil && !caps.isLoading && r.opts.Ask == AskAuto {
 		return body
 	}
@@ -115,21 +115,16 @@ func withFields(body []byte, fields []string) (newBody []byte, added []string) {
 	if !bytes.HasPrefix(bytes.TrimLeft(body[braceIndex+1:], spaces), []byte("}")) {
 		members = append(members, "") // for a comma before the client's first member
 	}
-	return slices.Concat(
-		body[:braceIndex+1],
-		[]byte(strings.Join(members, ",")),
-		body[braceIndex+1:],
-	), added
+	return slices.Concat(body[:braceIndex+1], []byte(strings.Join(members, ",")), body[braceIndex+1:]), added
 }
 
-// bodyHasField reports whether a request sets a field.
+// bodyHasField searches for the field's name first, which usually avoids parsing a long request.
 func bodyHasField(body []byte, field string) bool {
-	return bytes.Contains(body, []byte(`"`+field+`"`)) &&
-		gjson.GetBytes(body, field).Exists()
+	return bytes.Contains(body, []byte(`"`+field+`"`)) && gjson.GetBytes(body, field).Exists()
 }
 
-// causesIDEvent reports whether the added fields, and none of the client's own, make SGLang end a stream with an extra
-// event for its member [dialect.Extension].
+// causesIDEvent reports whether the added fields make SGLang end a stream with an extra event that holds
+// [dialect.Extension]. It is false if the client asked for that event too.
 func (a *addedFields) causesIDEvent() bool {
 	if a == nil {
 		return false
@@ -144,7 +139,7 @@ func (a *addedFields) causesIDEvent() bool {
 }
 
 // isIDEvent reports whether text starts SGLang's extra event, which has [dialect.Extension] and no choices. Behind
-// LiteLLM (gatewayDropsChunks), any event without choices and without usage is taken for what remains of it.
+// LiteLLM (gatewayDropsChunks), any event with empty choices and no usage counts as the remains of that event.
 func (c *call) isIDEvent(text []byte) bool {
 	text = text[:min(len(text), 1<<10)]
 	hasMember := func(member string) bool { return bytes.Contains(text, []byte(`"`+member+`":{`)) }

@@ -97,7 +97,6 @@ func firstHeader(h http.Header, names ...string) string {
 	return ""
 }
 
-// splitHeaderList splits comma-separated header values.
 func splitHeaderList(values []string) (names []string) {
 	for _, v := range values {
 		for name := range strings.SplitSeq(v, ",") {

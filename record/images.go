@@ -6,9 +6,10 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// A server gives all images the same placeholder ids, and tells them apart in its prefix cache by their hashes
-// (vllm/v1/core/kv_cache_utils.py). A trace has only ids, so the first placeholders of an image become the bytes of
-// its digest. Every vocabulary has those ids, so a replay can send them.
+// digestTokens is how many of an image's placeholders are replaced by the bytes of its digest. A server gives all
+// images the same placeholder ids, and tells them apart in its prefix cache by their hashes
+// (vllm/v1/core/kv_cache_utils.py). A trace has only ids, so the ids themselves must differ. Every vocabulary has the
+// ids 0 to 255, so a replay can send them.
 const digestTokens = 8
 
 // promptImages describes the images of a prompt.
@@ -60,7 +61,7 @@ func (p promptImages) embedDigests(prompt []uint32) (marked []uint32, numPlaceho
 func (p promptImages) placeholderRuns(prompt []uint32) []idRun {
 	const minRunTokens = 4
 	runsByID, tokensByID := map[uint32][]idRun{}, map[uint32]int{}
-	var runIDs []uint32 // of the ids that have runs
+	var runIDs []uint32 // the id of each run, in the prompt's order
 	var longest idRun
 
 	for r := (idRun{}); r.to < len(prompt); r.from = r.to {

@@ -109,7 +109,8 @@ func (l llamaLookup) endOfText() string {
 }
 
 // endOfTurn returns the special token with which the template ends a response, or "". It renders a sample conversation
-// and takes the first token after the response. That token is special if it differs with parse_special turned off.
+// and takes the first token after the response. That token is special if the same text is tokenized differently with
+// parse_special turned off.
 func (l llamaLookup) endOfTurn() string {
 	const turns = `[{"role":"user","content":"a"},{"role":"assistant","content":"REPLY"},{"role":"user","content":"b"}]`
 	_, after, _ := strings.Cut(
@@ -144,10 +145,8 @@ func (l llamaLookup) tokenize(text string, addSpecial bool) []uint32 {
 	if text == "" {
 		return nil
 	}
-	return wire.ParseTokenIDs([]byte(l.postJSON(tokenizePath, map[string]any{
-		"content":     text,
-		"add_special": addSpecial,
-	}).Raw))
+	return wire.ParseTokenIDs([]byte(l.postJSON(tokenizePath,
+		map[string]any{"content": text, "add_special": addSpecial}).Raw))
 }
 
 // render returns the text of a chat request, or "".

@@ -29,12 +29,8 @@ func tokenizeLocally(model *tokenize.Model, body []byte) []uint32 {
 	if request.Prompt != nil {
 		ids, err = model.Encode(*request.Prompt, request.Special == nil || *request.Special)
 	} else {
-		ids, err = model.Chat(
-			request.Messages,
-			request.Tools,
-			request.Arguments,
-			request.Generate == nil || *request.Generate,
-		)
+		ids, err = model.Chat(request.Messages, request.Tools, request.Arguments,
+			request.Generate == nil || *request.Generate)
 	}
 	if err != nil {
 		return nil

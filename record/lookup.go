@@ -25,7 +25,8 @@ type idLookup struct {
 	// The server's counts, which ids must match; -1 if there is none.
 	PromptTokens int32 `json:"prompt_tokens"`
 	OutputTokens int32 `json:"output_tokens"`
-	// Known holds the call's ids that the journal has already, and Prompt the ids of the whole prompt if it has those.
+	// Known holds the call's ids as the journal has them already. Prompt holds the ids of the whole prompt, if they are
+	// known.
 	Known  journal.IDs  `json:"known"`
 	Prompt []uint32     `json:"prompt,omitempty"`
 	Images promptImages `json:"images,omitzero"`
@@ -33,7 +34,7 @@ type idLookup struct {
 	// succeeds.
 	Vital bool `json:"vital,omitempty"`
 
-	credentials http.Header // the client's credentials
+	credentials http.Header // the client's; not part of the JSON
 }
 
 // newIDLookup returns the lookup for a call, given its journal entry and the ids that are known so far.
@@ -79,10 +80,9 @@ func newIDLookup(c *call, entry *journal.Call, ids tokenIDs) *idLookup {
 	return lookup
 }
 
-// sizeBytes estimates a lookup's memory in bytes.
+// sizeBytes is an estimate that counts only the large fields.
 func (l *idLookup) sizeBytes() int {
-	n := len(l.Body) + len(l.Text) + len(l.Known.Own) +
-		len(l.Known.Output) + 4*len(l.Prompt)
+	n := len(l.Body) + len(l.Text) + len(l.Known.Own) + len(l.Known.Output) + 4*len(l.Prompt)
 	for _, r := range l.Replies {
 		n += len(r)
 	}

@@ -38,15 +38,14 @@ func (r *Recorder) serveControl(w http.ResponseWriter, req *http.Request, path s
 	}
 }
 
-// writeJSON writes a JSON response.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected
 }
 
-// writeMarks writes one mark or a list of them, all or none. A mark is an event that the agent reports, such as a
-// tool's start.
+// writeMarks writes one mark or a list of them, and writes none if any is invalid. A mark is an event that the agent
+// reports, such as a tool's start.
 func (r *Recorder) writeMarks(body []byte, ms float64) error {
 	body = bytes.TrimSpace(body)
 
@@ -83,7 +82,7 @@ func (r *Recorder) writeMarks(body []byte, ms float64) error {
 	return nil
 }
 
-// validateMark checks a mark's required fields.
+// validateMark checks that a mark has a known kind, and the fields that this kind requires.
 func validateMark(m *journal.Mark) error {
 	missingField := ""
 	switch m.Kind {

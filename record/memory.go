@@ -16,18 +16,19 @@ import (
 const (
 	// DefaultMaxCallBytes is the default of [Options.MaxCallBytes].
 	DefaultMaxCallBytes = 16 << 20
-	// Memory budgets, as multiples of that limit: for calls in flight, and for calls waiting for
-	// their token ids.
+	// Memory budgets, as multiples of [Options.MaxCallBytes]: inFlightBudgetFactor for the calls in flight, and
+	// queuedBudgetFactor for the calls that wait for their token ids.
 	inFlightBudgetFactor, queuedBudgetFactor = 16, 8
-	// Journaling copies a call several times, so calls above largeCallBytes bytes are written one at a time. A response
-	// with a single chunk of that size gets no tape, which is its verbatim copy for playback.
+	// Journaling copies a call several times, so calls above largeCallBytes are written one at a time. A response with
+	// a chunk above that size gets no tape, which is its verbatim copy for playback.
 	largeCallBytes = 4 << 20
 )
 
 // byteBudget is a number of bytes that concurrent calls share.
 type byteBudget struct{ available atomic.Int64 }
 
-// reserve reserves n bytes and reports whether they were available. A negative n releases bytes.
+// reserve takes n bytes from the budget. It returns false, and takes nothing, if fewer are available. A negative n
+// releases bytes.
 func (b *byteBudget) reserve(n int) bool {
 	if b.available.Add(-int64(n)) < 0 && n > 0 {
 		b.available.Add(int64(n))
@@ -36,7 +37,8 @@ func (b *byteBudget) reserve(n int) bool {
 	return true
 }
 
-// resizeReservation changes a reservation for one body to size bytes and reports whether that is allowed.
+// resizeReservation changes the reservation for one body to size bytes. It returns false, and changes nothing, if size
+// exceeds [Options.MaxCallBytes] or the memory budget is used up.
 func (r *Recorder) resizeReservation(reservedBytes *int, size int) bool {
 	if size > r.opts.MaxCallBytes || !r.memoryBudget.reserve(size-*reservedBytes) {
 		return false

@@ -25,8 +25,8 @@ type Output struct {
 	Path      string
 	RoutesDir string // as in [Finish]
 	PauseTool string // if set, replaces the [Options.PauseTool] of the recording
-	// Protect keeps an existing file at Path if the recording has no calls, or if the recording is incomplete and that
-	// file is not. The recording then goes beside the file, to [Result.Path].
+	// Protect keeps an existing file at Path if the recording has no calls, or if the recording is incomplete and the
+	// existing file is not. The recording is then written beside that file, to [Result.Path].
 	Protect bool
 	// Begun, if set, receives a function that deletes the unfinished files.
 	Begun func(abort func() error)
@@ -179,7 +179,7 @@ func (o Output) finalPath(r *Result) string {
 	return o.Path
 }
 
-// isIncomplete reports whether the file at path is a trace whose header says so.
+// isIncomplete reports whether the file at path is a trace whose header marks it as incomplete.
 func isIncomplete(path string) bool {
 	in, err := trace.OpenInput(path)
 	if err != nil {

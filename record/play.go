@@ -53,7 +53,7 @@ func NewPlayer(path string) (*Player, error) {
 		}
 	}
 
-	// Without a call log that has responses, they are rebuilt from the trace's text.
+	// The call log is missing or has no responses, so the responses are rebuilt from the trace's text.
 	t, err := formats.Open([]string{path}, formats.Options{})
 	if err != nil {
 		return nil, err
@@ -167,8 +167,8 @@ func (p *Player) log(line string) {
 	}
 }
 
-// takeResponse takes the recorded response to a request. The request's secrets are masked first, as they were in the
-// recording.
+// takeResponse returns the recorded response to a request and marks it as played. The request's secrets are masked
+// first, as they were in the recording.
 func (p *Player) takeResponse(req *http.Request, api wire.API, session string) (*cassette.Match, error) {
 	const maxBodyBytes = inFlightBudgetFactor * DefaultMaxCallBytes
 	body, err := io.ReadAll(http.MaxBytesReader(nil, req.Body, maxBodyBytes))

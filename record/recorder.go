@@ -141,7 +141,7 @@ func newTransport() http.RoundTripper {
 	return keepalive.Transport{Transport: t}
 }
 
-// redactedURL formats a URL for files, without the parts that may hold credentials: user, password and query.
+// redactedURL formats a URL for files, without the parts that may hold credentials: user, password, query and fragment.
 func redactedURL(u *url.URL) string {
 	v := *u
 	v.User = nil
@@ -173,7 +173,6 @@ func (r *Recorder) Counts() Counts {
 	return c
 }
 
-// updateCounts updates the counts under the lock.
 func (r *Recorder) updateCounts(change func(c *Counts)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,14 +192,14 @@ func (r *Recorder) appendEntry(e *journal.Entry) bool {
 	return false
 }
 
-// logLostCall logs the first call that is lost for a reason, while the user can still start again.
+// logLostCall warns that a call is lost, once for each reason, so that the user can restart the recording early.
 func (r *Recorder) logLostCall(reason string) {
 	if _, alreadyLogged := r.loggedLossReasons.LoadOrStore(reason, true); !alreadyLogged {
 		r.opts.Log("the trace will lack a call, and every later one like it: " + reason)
 	}
 }
 
-// guard reports whether work ran without a panic, so that a recorder bug cannot affect the traffic.
+// guard runs work, and returns false if it panicked. Recovering keeps a bug in the recorder from affecting the traffic.
 func (r *Recorder) guard(work func()) (ok bool) {
 	defer func() {
 		if recover() != nil {

@@ -12,12 +12,13 @@ import (
 
 const (
 	maxResidentLookups = 64 // calls that wait for ids in memory; further ones wait in the journal
-	// Concurrent requests to the server, during the recording and after it.
+	// The number of concurrent requests to the server: resolverWorkers during the recording, and closingWorkers after
+	// it.
 	resolverWorkers, closingWorkers = 2, 8
 )
 
 // idResolver finds token ids in the background for calls whose responses had none. It owns the queue of lookups and
-// their workers. To bound memory, further lookups are "parked" in the journal's blob file, where [LookUp] also finds
+// their workers. Lookups that do not fit into memory are "parked" in the journal's blob file, where [LookUp] also finds
 // them after the recorder has ended. A lookup is vital if the trace cannot have the call without it.
 type idResolver struct {
 	recorder   *Recorder
@@ -28,14 +29,14 @@ type idResolver struct {
 	mu            sync.Mutex
 	wake          sync.Cond
 	queue         []queuedLookup
-	finalRetries  []queuedLookup // vital lookups to try once more at the end
+	finalRetries  []queuedLookup // parked lookups to try once more at the end
 	numPending    int            // lookups in the queue or under way
 	numResident   int            // lookups in memory
 	residentBytes int
 	closed        bool // no more calls are accepted
 }
 
-// queuedLookup is a lookup in the queue: in memory or in the journal.
+// queuedLookup is either in memory (lookup) or in the journal (parked).
 type queuedLookup struct {
 	lookup      *idLookup
 	parked      *journal.PendingLookup
@@ -84,7 +85,8 @@ func (r *idResolver) enqueue(lookup *idLookup) {
 	}
 }
 
-// reserveMemory reports whether a lookup may wait in memory, and counts it if so.
+// reserveMemory counts a lookup as waiting in memory. It returns false instead if there is no room or the resolver is
+// closed.
 func (r *idResolver) reserveMemory(lookup *idLookup) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -113,8 +115,8 @@ func (r *idResolver) dequeue() (queued queuedLookup, ok bool) {
 	return queued, true
 }
 
-// runWorker runs lookups until the resolver is closed. A lookup that fails to settle its call is parked for another
-// attempt.
+// runWorker runs lookups until the resolver is closed and its queue is empty. A lookup that fails to settle its call is
+// parked for another attempt.
 func (r *idResolver) runWorker() {
 	for queued, ok := r.dequeue(); ok; queued, ok = r.dequeue() {
 		settled := false
@@ -140,7 +142,8 @@ func (r *idResolver) runWorker() {
 	}
 }
 
-// close works off the queue until ctx ends. What is left then stays in the journal, for [LookUp].
+// close runs the queued lookups and the final retries until they are done or ctx ends. The remaining lookups stay in
+// the journal, for [LookUp].
 func (r *idResolver) close(ctx context.Context) {
 	r.mu.Lock()
 	if r.tokenizers.anyAvailable() {
@@ -159,9 +162,8 @@ func (r *idResolver) close(ctx context.Context) {
 	r.workers.Wait()
 }
 
-// runLookup looks up a call's missing ids and writes them to the journal. It reports whether the call is settled, which
-// means that it needs no further attempt. A call stays unsettled if a length is still unknown or the lookup was
-// cancelled.
+// runLookup looks up a call's missing ids and writes them to the journal. The call is settled if it needs no further
+// attempt. It stays unsettled if a length is still unknown, or if the lookup was cancelled or cannot be read back.
 func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
 	lookup := queued.lookup
 	if lookup == nil {
@@ -203,8 +205,8 @@ func (r *idResolver) runLookup(queued queuedLookup) (settled bool) {
 	return true
 }
 
-// logLoss logs that a lookup left a call without its lengths, but only while traffic passes. Later the [Result] says
-// so.
+// logLoss logs that a lookup left a call without its lengths, but only while the recorder forwards traffic. Later
+// losses appear in the [Result].
 func (r *idResolver) logLoss() {
 	if r.recorder.trafficCtx.Err() == nil && r.recorder.proxy != nil {
 		r.recorder.logLostCall(noTokenCountsReason)
@@ -236,9 +238,9 @@ func (r *idResolver) findIDs(lookup *idLookup) (ids tokenIDs, hasNewIDs bool) {
 	return ids, hasNewIDs
 }
 
-// LookUp finds the ids of the calls that wait in the journal of an ended recording, and adds them to
-// it. It asks opts.Upstream with the credentials in header, unless opts.IDs is [IDsLocal], and then
-// opts.Tokenizer. It stops when ctx ends.
+// LookUp finds the ids of the calls that wait in the journal of an ended recording, and adds the ids to that journal.
+// It asks opts.Upstream with the credentials in header, unless opts.IDs is [IDsLocal], and then opts.Tokenizer. It
+// stops when ctx ends.
 func LookUp(ctx context.Context, opts Options, header http.Header) error {
 	j, err := journal.Open(opts.Journal, nil)
 	if err != nil {

@@ -24,7 +24,7 @@ func (c *call) wrapResponse(resp *http.Response) io.ReadCloser {
 	c.status = resp.StatusCode
 	c.pendingChunk, c.eventParser = copyBuffers.Get()[:0], sseParsers.Get().(*sse.Parser)
 	c.isStream = isStream(resp)
-	c.gatewayDropsChunks = c.isStream && resp.Header.Get(dialect.LossyHeader) != "" // LiteLLM drops the chunks without text
+	c.gatewayDropsChunks = c.isStream && resp.Header.Get(dialect.LossyHeader) != ""
 	c.encoding = contentEncoding(resp.Header)
 	c.tape.Type = resp.Header.Get("Content-Type")
 	c.tape.Retry = parseRetryHeaders(resp)
@@ -139,7 +139,7 @@ func (c *call) consumeChunk(chunk []byte) {
 	}
 }
 
-// handleEvent handles a stream event.
+// handleEvent parses a stream event, and adds it to the tape unless it is hidden from the client.
 func (c *call) handleEvent(name, data []byte) {
 	c.reply.Event(data, c.lastByteMs)
 	if c.hidesIDEvent && c.isIDEvent(data) {

@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// storeExperts stores the MoE expert ids of a response in the blob file, one row for each token position. It skips the
-// positions before from, which earlier calls have stored. expertPrefix is the number of leading positions whose experts
-// are now known; the first unknown position, a hole, ends them.
+// storeExperts stores the MoE expert ids of a response in the blob file, one row for each token position. It starts at
+// position fromPos, because earlier calls have stored the positions before it. expertPrefix is the number of leading
+// positions whose experts are now known, up to the first unknown position (a hole).
 func (c *call) storeExperts(fromPos, promptTokens, outputTokens int) (stored *journal.Experts, expertPrefix int) {
 	hasExperts := len(c.reply.Experts) > 0 || c.reply.FlatExperts != ""
 	if !hasExperts || c.request == nil {
@@ -90,8 +90,8 @@ func (c *call) expertTable(promptTokens, outputTokens int) (*experts.Table, erro
 	return padded, padded.Fill(reported, firstPos, padded.Rows)
 }
 
-// dropImpossible turns impossible choices, in which one layer names an expert twice, into holes. It returns how many
-// rows from a position on have lost an id.
+// dropImpossible turns impossible choices, in which one layer names an expert twice, into holes. It returns how many of
+// the rows at or after fromRow have lost an id.
 func dropImpossible(t *experts.Table, fromRow int) (rows int) {
 	after := t.Slice(fromRow, t.Rows)
 	before := *after

@@ -9,10 +9,11 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// shouldRetryHeader overrides the status in OpenAI's client, when that decides whether to try again.
+// shouldRetryHeader tells OpenAI's client whether to try again, whatever the status is.
 const shouldRetryHeader = "X-Should-Retry"
 
-// parseRetryHeaders reads the advice on retries from an error. It keeps no header's text, which could hold a secret.
+// parseRetryHeaders reads the advice on retries from an error response. It keeps only parsed values, because a header's
+// text could hold a secret.
 func parseRetryHeaders(resp *http.Response) (r journal.Retry) {
 	if resp.StatusCode < http.StatusBadRequest {
 		return r

@@ -32,7 +32,7 @@ type routeTableReader struct {
 	impossibleByResponse map[string]int
 }
 
-// awaitTable returns the table for a response id. It polls for the file, and returns nil if that does not come in time.
+// awaitTable polls for the file with a response's table. It returns nil if the file does not appear in time.
 func (r *routeTableReader) awaitTable(responseID string) (*experts.Table, error) {
 	if r.dir == "" || responseID == "" {
 		return nil, nil

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// secretNames are substrings that mark a header or URL parameter as a credential. Other keys name
-// sessions and caches.
+// secretNames are substrings that mark a header or URL parameter as a credential. The list lacks a plain "key", because
+// other names that contain it identify sessions and caches.
 var secretNames = []string{
 	"auth", "token", "secret", "password", "credential", "cookie",
 	"apikey", "api-key", "access-key", "subscription-key", "functions-key",
@@ -33,7 +33,7 @@ func requestSecrets(req *http.Request) (secrets []string) {
 			secrets = append(secrets, v)
 
 			// A value such as "Bearer <token>" is also masked without its scheme. A first word with "=", as in a
-			// cookie, is no scheme.
+			// cookie, is not a scheme.
 			if scheme, token, ok := strings.Cut(v, " "); ok && !strings.Contains(scheme, "=") {
 				secrets = append(secrets, strings.TrimSpace(token))
 			}
@@ -62,7 +62,6 @@ func addBasicAuth(h http.Header, server *url.URL) {
 	}
 }
 
-// encodeBasicAuth encodes credentials for basic auth.
 func encodeBasicAuth(u *url.Userinfo) string {
 	password, _ := u.Password()
 	return base64.StdEncoding.EncodeToString([]byte(u.Username() + ":" + password))

@@ -79,8 +79,8 @@ func (r *Recorder) forwardUnrecorded(w http.ResponseWriter, req *http.Request) {
 	r.proxy.ServeHTTP(w, req)
 }
 
-// stripPathSession strips and returns the session in a path /s/<session>/v1/…, which lets any client
-// name one in its base URL. The rest of the path keeps its encoding.
+// stripPathSession strips and returns the session in a path /s/<session>/v1/…, which lets any client name a session in
+// its base URL. The rest of the path keeps its encoding.
 func stripPathSession(u *url.URL) (session string) {
 	after, ok := strings.CutPrefix(u.EscapedPath(), "/s/")
 	if !ok {

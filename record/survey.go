@@ -31,8 +31,8 @@ func (s *serverSurvey) retryIfWasDown() {
 	}
 }
 
-// fetch reads the server's pages and reports whether it was up. It writes to the journal after each
-// page, since the next may be slow.
+// fetch reads the server's pages, and returns false if the server was not up. It writes to the journal as the pages
+// arrive, since the next page may be slow.
 func (s *serverSurvey) fetch() bool {
 	var info serverinfo.Info
 	for i, page := range serverinfo.Pages {

@@ -28,7 +28,8 @@ const (
 )
 
 // tokenizers finds the token ids of a finished call whose response had none, with the server's endpoints or the local
-// tokenizer. Tokenizing a text need not give the ids that the model saw, so they must match the server's counts.
+// tokenizer. Tokenizing a text need not give the ids that the model saw, so the results are checked against the
+// server's counts.
 type tokenizers struct {
 	recorder       *Recorder
 	breakersByPath sync.Map // a circuitBreaker for each endpoint of the server
@@ -36,12 +37,12 @@ type tokenizers struct {
 	eosByModel     sync.Map // the text of llama.cpp's EOS token
 }
 
-// anyAvailable reports whether any tokenizer is available.
+// anyAvailable reports whether the server's /tokenize or a local tokenizer can be used.
 func (t *tokenizers) anyAvailable() bool {
 	return !t.isUnavailable(tokenizePath) || t.recorder.opts.Tokenizer != nil
 }
 
-// isUnavailable reports whether a server endpoint is unavailable or disabled.
+// isUnavailable reports whether [IDsLocal] or the endpoint's circuit breaker forbids a request.
 func (t *tokenizers) isUnavailable(path string) bool {
 	return t.recorder.opts.IDs == IDsLocal || !t.breakerFor(path).available(time.Now())
 }
@@ -113,8 +114,8 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 		conversation, from := t.tokenizeConversation(lookup, func(systemFirst bool) []byte {
 			return wire.TokenizeWithReply(lookup.API, lookup.Body, message, systemFirst)
 		})
-		if ids := extractOutput(conversation, prompt, t.templateSuffix(lookup), lookup.AtLimit); matchesCount(
-			ids, lookup.OutputTokens) {
+		if ids := extractOutput(conversation, prompt, t.templateSuffix(lookup),
+			lookup.AtLimit); matchesCount(ids, lookup.OutputTokens) {
 			return ids, from
 		}
 	}
@@ -122,8 +123,8 @@ func (t *tokenizers) outputIDs(lookup *idLookup, prompt []uint32) (ids []uint32,
 	if lookup.Text == "" {
 		return nil, ""
 	}
-	if textIDs, from := t.tokenize(lookup, wire.TokenizeText(lookup.Model, lookup.Text)); matchesCount(
-		textIDs, lookup.OutputTokens) {
+	if textIDs, from := t.tokenize(lookup,
+		wire.TokenizeText(lookup.Model, lookup.Text)); matchesCount(textIDs, lookup.OutputTokens) {
 		return textIDs, from
 	}
 	return nil, ""
@@ -154,8 +155,7 @@ func (t *tokenizers) templateSuffix(lookup *idLookup) []uint32 {
 	first, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "b"))
 	second, _ := t.tokenize(lookup, wire.TokenizeAnswer(model, "7"))
 	n := 0
-	for n < min(len(first), len(second)) &&
-		first[len(first)-1-n] == second[len(second)-1-n] {
+	for n < min(len(first), len(second)) && first[len(first)-1-n] == second[len(second)-1-n] {
 		n++
 	}
 
@@ -180,7 +180,7 @@ func (t *tokenizers) tokenize(lookup *idLookup, body []byte) (ids []uint32, from
 	return nil, ""
 }
 
-// tokenizeOnServer requests ids in vLLM's way. It returns nil on failure.
+// tokenizeOnServer requests ids from an endpoint in vLLM's format. It returns nil on failure, and for llama.cpp.
 func (t *tokenizers) tokenizeOnServer(lookup *idLookup, path string, body []byte) []uint32 {
 	if t.isLlamaCpp() {
 		return nil
@@ -193,7 +193,7 @@ func (t *tokenizers) tokenizeOnServer(lookup *idLookup, path string, body []byte
 	return ids
 }
 
-// post sends a lookup, unless it has no body.
+// post is [tokenizers.send] for a POST request. It returns nil if body is nil.
 func (t *tokenizers) post(lookup *idLookup, path string, body []byte) []byte {
 	if body == nil {
 		return nil
@@ -201,7 +201,7 @@ func (t *tokenizers) post(lookup *idLookup, path string, body []byte) []byte {
 	return t.send(lookup, http.MethodPost, path, body)
 }
 
-// send sends a lookup with the client's credentials, and returns the response or nil.
+// send makes a request with the credentials of the lookup's client. It returns the response's body, or nil on failure.
 func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []byte {
 	if t.isUnavailable(path) {
 		return nil
@@ -209,8 +209,7 @@ func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []
 
 	ctx, cancel := context.WithTimeout(t.recorder.backgroundCtx, tokenizeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(
-		ctx, method, t.recorder.upstreamURL(path).String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, t.recorder.upstreamURL(path).String(), bytes.NewReader(body))
 	if err != nil {
 		return nil
 	}
@@ -220,7 +219,7 @@ func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []
 
 	resp, err := t.recorder.opts.Transport.RoundTrip(req)
 	if err != nil {
-		// A request that the recorder has cancelled is no failure of the endpoint.
+		// A request that the recorder has cancelled is not a failure of the endpoint.
 		if t.recorder.backgroundCtx.Err() == nil {
 			t.observeStatus(path, 0)
 		}
@@ -240,8 +239,8 @@ func (t *tokenizers) send(lookup *idLookup, method, path string, body []byte) []
 	return respBody
 }
 
-// observeStatus records a status, and logs once if /tokenize gives no ids. A failing render path is not
-// logged, since /tokenize replaces it.
+// observeStatus passes a status to the endpoint's circuit breaker, and logs once if /tokenize or /apply-template proves
+// unusable. A failing render endpoint is not logged, since /tokenize replaces it.
 func (t *tokenizers) observeStatus(path string, status int) {
 	warning := t.breakerFor(path).observe(status, time.Now())
 	if warning == "" || (path != tokenizePath && path != templatePath) {

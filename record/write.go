@@ -113,7 +113,7 @@ func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
 	return ""
 }
 
-// lacksLength reports whether neither the ids nor the server's counts give one of a call's lengths.
+// lacksLength reports whether the prompt or the output has neither ids nor a count from the server.
 func (i *tokenIDs) lacksLength(inputTokens, outputTokens int32) bool {
 	return (i.inputFrom == "" && inputTokens < 0) || (i.outputFrom == "" && outputTokens < 0)
 }
@@ -140,7 +140,9 @@ func (c *call) journalEntry() *journal.Call {
 		Metrics:   reply.Metrics,
 		Corrected: reply.Corrected,
 		Hidden:    reply.Hidden(),
-		Unchecked: c.gatewayDropsChunks && reply.HasIDs() && reply.OutputTokens < 0, // LiteLLM may have dropped ids, and no count would show it
+
+		// LiteLLM may have dropped ids, and without a count the loss would go unnoticed.
+		Unchecked: c.gatewayDropsChunks && reply.HasIDs() && reply.OutputTokens < 0,
 	}
 
 	if c.lastByteMs == 0 { // no response; the call ended when the client disconnected
@@ -157,7 +159,6 @@ func (c *call) journalEntry() *journal.Call {
 	return entry
 }
 
-// addRequest copies the request's fields to an entry.
 func (c *call) addRequest(entry *journal.Call, request *wire.Request) {
 	if request.Model != "" {
 		entry.Model = request.Model
@@ -226,16 +227,12 @@ func (c *call) observedIDs(entry *journal.Call) (ids tokenIDs) {
 
 	// Choices is 0 for a single choice. With several, the count covers all of them and cannot check the first one's
 	// ids.
-	if entry.Output >= 0 &&
-		entry.Choices == 0 &&
-		ids.outputFrom != "" &&
-		len(ids.output) != int(entry.Output) {
+	if entry.Output >= 0 && entry.Choices == 0 && ids.outputFrom != "" && len(ids.output) != int(entry.Output) {
 		ids.output, ids.outputFrom = nil, ""
 	}
 	return ids
 }
 
-// addToCounts counts a call that has ended.
 func (c *call) addToCounts(entry *journal.Call, ids tokenIDs) {
 	c.recorder.updateCounts(func(counts *Counts) {
 		counts.Calls++
@@ -255,5 +252,4 @@ func (c *call) addToCounts(entry *journal.Call, ids tokenIDs) {
 	})
 }
 
-// upstreamURL returns the server's URL for a path.
 func (r *Recorder) upstreamURL(path string) *url.URL { return r.opts.Upstream.JoinPath(path) }

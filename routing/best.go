@@ -50,12 +50,10 @@ func (b *Best) Choice(r *Request, reason string) (Choice, error) {
 	return Choice{Row: r.Row, Target: int32(b.target), Reason: reason}, nil
 }
 
-// noTargetError returns the error for a request that no target can take.
 func noTargetError(r *Request) error {
 	return fmt.Errorf("request %d: no instance takes requests", r.Row)
 }
 
-// noSuchRankError returns the error for a request that asks for a rank beyond those of its server.
 func noSuchRankError(r *Request, numRanks int) error {
 	return usererr.New("request %d asks for data-parallel rank %d, but the highest rank is %d",
 		r.Row, r.Rank, numRanks-1)

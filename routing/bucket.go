@@ -104,10 +104,10 @@ func LengthPenalty(inputTokens int32, b *Bucket) float64 {
 	return float64(distance) / float64(width)
 }
 
-// seqsWithoutLimit stands for max_num_seqs where there is no limit.
+// seqsWithoutLimit is the max_num_seqs that [BucketLoad] assumes for a bucket without a limit.
 const seqsWithoutLimit = 256
 
-// BucketLoad returns the load of a bucket under load_basis: slots, which ignores its KV cache:
+// BucketLoad returns the load of a bucket under `load_basis: slots`, which ignores the KV cache:
 //
 //	active_requests ÷ (num_instances × max_num_seqs)    no limit on sequences: 256
 //

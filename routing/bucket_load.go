@@ -35,7 +35,7 @@ type loadPolicy interface {
 	routeBy(load loadRule, r *Request, buckets []BucketView) (BucketChoice, error)
 }
 
-// loadRouter runs a policy with one load rule, and overwrites the loads in the routing log with those of that rule.
+// loadRouter runs a policy with one load rule. It also recomputes the loads in the routing log with that rule.
 type loadRouter struct {
 	loadPolicy
 	load loadRule

@@ -31,9 +31,9 @@ func init() {
 //	  its own bucket, load 0.9     0 + 0.9     = 0.9
 //	  the other one, idle          0.5 + 0     = 0.5   <- here
 //
-// With ranges that cover all lengths, BucketScore{Length: 1} equals [StrictInputLength].
-// BucketScore is the policy with the settings distance: width and load_basis: slots. [NewGlobal] also builds the
-// variants for the other values of these keys.
+// With ranges that cover all lengths, BucketScore{Length: 1} equals [StrictInputLength]. BucketScore is the policy with
+// the settings `distance: width` and `load_basis: slots`. [NewGlobal] also builds the variants for the other values of
+// these keys.
 type BucketScore struct{ Length, Load, Cache float64 }
 
 // Needs implements [GlobalRouter].
@@ -113,8 +113,8 @@ type scoredBucket struct {
 	id                   int32
 }
 
-// scoreBucket scores a bucket. A term with weight 0 is left out, because an infinite load times 0 is NaN, and because
-// Needs declares the prefixes that the miss reads only if Cache is above 0.
+// scoreBucket skips the load and cache terms if their weight is 0. An infinite load times 0 would be NaN, and
+// [BucketMiss] reads prefixes, which Needs declares only if Cache is above 0.
 func (p BucketScore) scoreBucket(r *Request, v BucketView, penalty, load float64) scoredBucket {
 	scored := scoredBucket{penalty: penalty, load: load, id: v.Bucket().ID}
 	scored.score = float64(p.Length * scored.penalty)
@@ -127,7 +127,6 @@ func (p BucketScore) scoreBucket(r *Request, v BucketView, penalty, load float64
 	return scored
 }
 
-// ranksBefore reports whether b ranks ahead of other.
 func (b scoredBucket) ranksBefore(other scoredBucket) bool {
 	switch {
 	case b.score != other.score:

@@ -15,7 +15,7 @@ func init() {
 }
 
 // CacheAffinity assigns each prefix a few owners and picks among them by score. The candidates are
-// the first FanOut instances in the rendezvous ranking of [PrefixAffinity]. While every candidate
+// the first fanOut instances in the rendezvous ranking of [PrefixAffinity]. While every candidate
 // has
 //
 //	queue_len > 2 × mean queue_len of the instances that take requests + 4
@@ -24,7 +24,7 @@ func init() {
 // higher-ranked instance. A prompt without a full block has no ranking, so CacheScore routes it
 // among all instances, with reason no_full_block.
 //
-//	8 instances, FanOut 2, queues 9 and 8 at the first two, 0 elsewhere: mean 2.125,
+//	8 instances, fanOut 2, queues 9 and 8 at the first two, 0 elsewhere: mean 2.125,
 //	limit 8.25: the 8 is below it, two candidates; queues 9 and 9: mean 2.25, limit
 //	8.5, four candidates.
 type CacheAffinity struct {
@@ -33,8 +33,8 @@ type CacheAffinity struct {
 	order                rendezvousRanking
 }
 
-// NewCacheAffinity returns a router that hashes the first k blocks and starts with fanOut
-// candidates; 0 means 2.
+// NewCacheAffinity returns a router that hashes the first k blocks and starts with fanOut candidates. If fanOut is 0,
+// it starts with two.
 func NewCacheAffinity(k, fanOut int, score CacheScore) *CacheAffinity {
 	if fanOut == 0 {
 		fanOut = 2
@@ -67,7 +67,7 @@ func (p *CacheAffinity) RouteInstance(r *Request, v View, nowMs float64) (Choice
 	return c, nil
 }
 
-// routeAmongAll scores all instances.
+// routeAmongAll is the fallback for a prompt without a full block, which has no owners.
 func (p *CacheAffinity) routeAmongAll(r *Request, v View, nowMs float64) (Choice, error) {
 	c, err := p.score.RouteInstance(r, v, nowMs)
 	c.Reason = noFullBlock

@@ -41,7 +41,7 @@ type cacheAware struct {
 	evictionIntervalMs float64
 	lastEvictionTick   float64 // intervals that had passed at the last eviction
 
-	// Scratch: the least loaded targets, the holders, and the least loaded among the holders.
+	// Scratch space for one decision.
 	leastLoadedTargets, holders, leastLoadedHolders minTargets
 }
 
@@ -64,9 +64,10 @@ func newCacheAware(s CacheAwareSettings, pickRandom func([]int32) int32) *cacheA
 	}
 
 	return &cacheAware{
-		// The tree matches single tokens. Under smg, all targets share one size limit.
 		CacheAwareSettings: s,
 		pickRandom:         pickRandom,
+
+		// The tree matches single tokens. Under smg, all targets share one size limit.
 		index:              newPromptIndex(1, s.Gateway == SMG),
 		maxTreeTokens:      *cmp.Or(s.MaxTreeSize, &treeChars) / charsPerToken,
 		evictionIntervalMs: *cmp.Or(s.EvictionIntervalSecs, &intervalSeconds) * 1000,
@@ -140,7 +141,8 @@ func (p *cacheAware) breakTie(targets []int32) int32 {
 	return targets[0]
 }
 
-// firstHolder returns the holder that sglang-router's tree names for a node: the one that created it.
+// firstHolder returns the holder that was sent the matching prefix first. sglang-router's tree likewise returns the
+// target that created a node.
 func (p *cacheAware) firstHolder() int32 {
 	matches := p.index.matchByTarget
 	return slices.MinFunc(p.holders.targets, func(a, b int32) int {

@@ -40,7 +40,6 @@ func (p *CacheScore) RouteInstance(r *Request, v View, _ float64) (Choice, error
 	return best.Choice(r, "lowest_score")
 }
 
-// score returns score(i) of a target.
 func (p *CacheScore) score(r *Request, v View, target int) float64 {
 	miss := 1.0
 	if fullBlocks := r.InputTokens / int32(v.BlockSize()); fullBlocks > 0 {

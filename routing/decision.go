@@ -11,10 +11,10 @@ import (
 // Decision is one routing decision with all its inputs: a line of routing_log.jsonl. Pointers are
 // nil where a value does not exist.
 //
-// The caller fills it in this order: Reset, the first fields, SeeBuckets, the global router,
-// ChooseBucket, SeeInstances, the placement, ChooseInstance; without a bucket it ends at
-// ChooseBucket. Routers record their scores through [Request].Decision. All methods that fill it do
-// nothing on a nil Decision.
+// The caller fills it in this order: Reset, the fields TimeMs to LocalMode, SeeBuckets, the global router,
+// ChooseBucket, SeeInstances, the placement, ChooseInstance. If no bucket takes the request, ChooseBucket is the last
+// step. Routers record their scores through [Request].Decision. Except for SeeLater, the methods that fill a Decision
+// do nothing on a nil one.
 type Decision struct {
 	TimeMs      float64 `json:"time_ms"`
 	RequestID   string  `json:"request_id"`
@@ -40,8 +40,9 @@ type Decision struct {
 	ProbeMs           float64 `json:"probe_ms"`
 	ViewAgeMs         float64 `json:"view_age_ms,omitempty"` // age of the bucket views
 
-	// BestAvailable is the longest prefix(i) in the whole service, and Regret is that minus the
-	// chosen instance's. Both are in blocks, according to the meta stores at the decision.
+	// BestAvailable is the longest cached prefix of the prompt in the whole service. Regret is BestAvailable minus the
+	// chosen instance's prefix. Both are in blocks, according to the meta stores at the decision, or to KV events under
+	// the KV router.
 	BestAvailable int32  `json:"best_available_prefix_blocks"`
 	Regret        *int32 `json:"regret_blocks"`
 
@@ -60,7 +61,7 @@ type Decision struct {
 	Ranks int    `json:"ranks,omitempty"`
 	Class string `json:"class,omitempty"` // in the placement's queue
 	Queue *Wait  `json:"queue,omitempty"` // nil: the request was placed at once
-	// Priority is the one that a policy program gave. Smaller is more urgent, whatever the engine.
+	// Priority is set if a policy program gave the request a priority. Smaller is more urgent, whatever the engine.
 	Priority *int32 `json:"priority,omitempty"`
 
 	deferred deferredView // the candidates that are still to be read; see [Decision.SeeLater]
@@ -259,10 +260,11 @@ func (d *Decision) truncateBuckets(chosen int32) {
 		})
 }
 
-// truncateInstances trims a long list to the chosen instance and the best by score, the policy's order,
-// load and id.
+// truncateInstances trims a long list to the chosen instance and the best by score, observed values, the policy's
+// order, load and id.
 func (d *Decision) truncateInstances(chosen int32) {
-	if d.InstancesTotal == 0 && len(d.Instances) <= maxLoggedCandidates { // with a total, Seen has left some out
+	// A nonzero InstancesTotal means that [Decision.Seen] has already left candidates out.
+	if d.InstancesTotal == 0 && len(d.Instances) <= maxLoggedCandidates {
 		return
 	}
 
@@ -275,9 +277,12 @@ func (d *Decision) truncateInstances(chosen int32) {
 	d.Instances = keepBest(d.Instances,
 		func(i *InstanceCandidate) bool { return i.ID == chosen },
 		func(a, b *InstanceCandidate) int {
-			return cmp.Or(compareScores(a.Score, b.Score), compareObserved(a.Observed, b.Observed),
+			return cmp.Or(
+				compareScores(a.Score, b.Score),
+				compareObserved(a.Observed, b.Observed),
 				cmp.Compare(policyOrder[a.ID], policyOrder[b.ID]),
-				cmp.Compare(a.Load, b.Load), cmp.Compare(a.ID, b.ID))
+				cmp.Compare(a.Load, b.Load),
+				cmp.Compare(a.ID, b.ID))
 		})
 	d.Considered = d.Considered[:min(len(d.Considered), numBestCandidates)]
 }

@@ -19,8 +19,9 @@ type deferredView struct {
 	loadAlpha float64
 }
 
-// SeeLater is [Decision.SeeInstances] for a view that stays unchanged until [Decision.Seen]. In a large pool, only the
-// candidates that the log may keep are read: the least loaded ones, and those that the router names.
+// SeeLater is a lazy [Decision.SeeInstances], for a view that stays unchanged until [Decision.Seen]. In a large pool,
+// it defers reading the candidates, because the log needs only the least loaded ones and the ones for which the router
+// records something. d must not be nil.
 func (d *Decision) SeeLater(v Weighed, loadAlpha float64) {
 	ready, listed := v.Ready()
 	if !listed || len(ready) <= maxLoggedCandidates {
@@ -69,7 +70,6 @@ func (d *Decision) readDeferred() {
 	}
 }
 
-// newInstanceCandidate returns the record of a target with the given prefix.
 func newInstanceCandidate(v View, target int, prefix int32, loadAlpha float64) InstanceCandidate {
 	l := v.Load(target)
 	return InstanceCandidate{

@@ -88,7 +88,7 @@ func (c *InstanceCandidate) appendTo(j *jsonWriter) {
 // jsonWriter appends the fields of a JSON object to a buffer.
 type jsonWriter struct {
 	buf          []byte
-	isLiveReplay bool // a decision among real servers, whose counts are unknown
+	isLiveReplay bool // the decision is among real servers, whose counts are unknown
 }
 
 // writeComma separates an element from the one before it.
@@ -114,7 +114,7 @@ func (j *jsonWriter) writeInt(key string, v int64) {
 	j.buf = strconv.AppendInt(j.buf, v, 10)
 }
 
-// writeServerCount writes a count that only a server knows, or null in a decision among real servers.
+// writeServerCount writes a count that only a server knows, or null in a live replay.
 func (j *jsonWriter) writeServerCount(key string, v int64) {
 	if j.isLiveReplay {
 		j.writeNull(key)
@@ -131,14 +131,12 @@ func (j *jsonWriter) writeIntOrNull(key string, v *int32) {
 	j.writeInt(key, int64(*v))
 }
 
-// writeNonZeroInt writes a count unless it is 0.
 func (j *jsonWriter) writeNonZeroInt(key string, v int) {
 	if v != 0 {
 		j.writeInt(key, int64(v))
 	}
 }
 
-// writeNonZeroFloat writes a number unless it is 0.
 func (j *jsonWriter) writeNonZeroFloat(key string, v float64) {
 	if v != 0 {
 		j.writeFloat(key, v)

@@ -51,7 +51,7 @@ func (d *Decision) Classify(class string) {
 // ensureInstance returns the record of a target. It adds a record if the target has not been read yet (see
 // [Decision.SeeLater]), or became ready while the request was queued.
 func (d *Decision) ensureInstance(target int) *InstanceCandidate {
-	if len(d.Instances) > maxLoggedCandidates { // the router names many, so read them all at once
+	if len(d.Instances) > maxLoggedCandidates { // the router records many targets, so read them all at once
 		d.readDeferred()
 	}
 

@@ -4,11 +4,14 @@ import "cmp"
 
 // Observed is what cache_aware or llm_d knew of a candidate. Fields that the router does not use are 0.
 type Observed struct {
-	Match   float64 `json:"match"`              // share of the prompt that was sent there before
+	Match   float64 `json:"match"`              // fraction of the prompt that was sent to the target before
 	Waiting int32   `json:"waiting,omitempty"`  // at the last scrape; optimized_baseline adds what it has sent since
 	KVUsage float64 `json:"kv_usage,omitempty"` // at the last scrape
-	Tokens  int64   `json:"tokens,omitempty"`   // unmatched prompt tokens without a first token, with this request
-	Score   float64 `json:"score,omitempty"`    // the highest wins
+
+	// Tokens counts the unmatched prompt tokens of this request, and of the target's requests that have no first token
+	// yet.
+	Tokens int64   `json:"tokens,omitempty"`
+	Score  float64 `json:"score,omitempty"` // the highest wins
 }
 
 // Observe records what the router knew of a target.

@@ -7,7 +7,7 @@
 // cannot provide them is rejected before it starts. A [Decision] optionally records the candidates
 // and their scores. Each policy has its own file and registers itself by name.
 //
-// A bucket is a pool of instances that is meant for a range of prompt lengths. Its meta store is its index of
+// A bucket is a pool of instances that is meant for a range of prompt lengths. A bucket's meta store is an index of
 // which target holds which KV blocks. A row is the number that identifies a request in a run.
 //
 // # Writing a router
@@ -19,7 +19,7 @@
 //   - Declare what you read. A simulation ends with an error if a router calls Prefix or Predicted
 //     without [Prefixes], or Overlap without [Overlap], or reads the state of an instance or bucket
 //     without declaring any need.
-//   - Declare your own keys as [Policy].Parameters. A configuration sets them in its section policy.
+//   - Declare your own keys as [Policy].Parameters. A configuration sets them in its section `policy:`.
 //   - Use no clock, no map order, and no randomness but the stream passed to New.
 //   - Choose and query only [Candidates]. Prefixes from the meta store may be stale.
 //   - Give one snake_case reason for each cause. Choice.DelayMs delays a request, and
@@ -27,8 +27,9 @@
 //   - Test with the views of package routingtest. In this repository, also add the mode and its
 //     keys to [Settings].
 //
-// To queue requests, implement [Placement]: Place keeps a request, and Tell, Topology or Settled
-// releases it. [Scheduler] adds timers, [Prepared] the block size and prefill times, and [Subscriber] the KV events.
+// To queue requests, implement [Placement]: Place keeps a request, and Tell, Topology or Settled releases it. A
+// placement can also implement [Scheduler] for timers, [Prepared] to get the block size and prefill times, and
+// [Subscriber] to get KV events.
 //
 // A [GlobalRouter] ([RegisterGlobal]) gets one [BucketView] per bucket, view_delay_ms old. It can
 // reuse [Home], [LengthPenalty], [BucketLoad] and [BucketMiss].

@@ -7,8 +7,8 @@ type Environment struct {
 	Draws       *arrival.Rand // see [Draws]; nil if the pool was given none
 	BlockSize   int           // tokens in a KV block
 	BatchTokens int           // token budget of a pass; 0: unknown
-	// PrefillMs returns the time to prefill tokens after a cached prefix of length before. It is nil,
-	// or returns false, if the latency model has no estimate.
+	// PrefillMs returns the time to prefill the given number of tokens. The parameter before is the length of the
+	// cached prefix. PrefillMs is nil, or returns false, if the latency model has no estimate.
 	PrefillMs func(tokens, before int64) (float64, bool)
 }
 
@@ -19,8 +19,8 @@ func Draws(seed uint64) *arrival.Rand { return arrival.NewRand(seed, "local_rout
 // topology change.
 type Prepared interface{ Prepare(Environment) }
 
-// Subscriber is a placement that may subscribe to KV events. If ok, its view is [Overlapping], and
-// an event takes effect lagMs after the end of the pass that caused it.
+// Subscriber is a placement that may subscribe to KV events. If KVEvents returns true, the placement's view is
+// [Overlapping], and an event takes effect lagMs after the end of the pass that caused it.
 type Subscriber interface {
 	KVEvents() (lagMs float64, ok bool)
 }

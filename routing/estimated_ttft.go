@@ -19,12 +19,12 @@ func init() {
 
 // EstimatedTTFT picks the instance with the smallest
 //
-//	price(outstanding prefill tokens) + fetch(x blocks) + price(missing tokens)    in ms
+//	prefill(outstanding prefill tokens) + fetch(x blocks) + prefill(missing tokens)    in ms
 //
 //	x       = predicted prefix of the bucket − prefix(i) with remote fetch on, else 0
 //	missing = input tokens − (prefix(i) + x) × block size
 //
-// where price is [View].PrefillMs and a fetch of 0 blocks takes no time. Ties go to
+// where prefill is [View].PrefillMs and a fetch of 0 blocks takes no time. Ties go to
 // the smaller [Load], then the smaller id.
 //
 //	100 ms per prefill, 5.25 ms per fetched block, one block cached in the bucket:
@@ -48,15 +48,14 @@ func (p EstimatedTTFT) RouteInstance(r *Request, v View, _ float64) (Choice, err
 	return best.Choice(r, "lowest_estimate")
 }
 
-// prefillTimeCache caches the prefill time of the tokens that the previous target lacked. Most targets lack the same
-// number.
+// prefillTimeCache remembers the last prefill estimate for the request's uncached tokens, because their number is the
+// same on most targets.
 type prefillTimeCache struct {
 	tokens int64
 	ms     float64
 	ok     bool
 }
 
-// estimateTTFTMs returns the estimated TTFT on a target, in ms.
 func estimateTTFTMs(r *Request, v View, target int, cache *prefillTimeCache) (float64, error) {
 	cachedBlocks := v.Prefix()[target]
 	var fetchedBlocks int32

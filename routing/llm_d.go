@@ -43,7 +43,7 @@ const (
 )
 
 // endpointPicker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter,
-// and the choice of the best score. llm-d breaks ties by the order of a Go map, which a random draw stands for here.
+// and the choice of the best score. llm-d breaks ties by the order of a Go map, which is simulated by a random draw.
 type endpointPicker struct {
 	LLMDSettings
 	pickRandom func(targets []int32) int32
@@ -61,7 +61,8 @@ func (p *endpointPicker) Worker(c Change) {
 	}
 }
 
-// matchPrompt begins a decision: it looks the prompt up in the index, which is built once a view gives the block size.
+// matchPrompt begins a decision by looking the prompt up in the index. The first call creates the index, because the
+// block size comes from the view.
 func (p *endpointPicker) matchPrompt(r *Request, v View) {
 	if p.index == nil {
 		p.index = newPromptIndex(max(v.BlockSize(), minIndexBlock), false)
@@ -137,7 +138,8 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 			queueScore = float64(maxWaiting-gauges.waiting) / float64(maxWaiting-minWaiting)
 		}
 		score := float64(p.QueueWeight*queueScore) +
-			float64(p.KVWeight*(1-gauges.kvUsage)) + float64(p.PrefixWeight*match)
+			float64(p.KVWeight*(1-gauges.kvUsage)) +
+			float64(p.PrefixWeight*match)
 		p.best.offer(i, -score) // negated, because the lowest offer wins
 		r.Decision.Observe(i, Observed{
 			Match:   match,
@@ -165,7 +167,7 @@ type baselineProfile struct {
 	openByRow     map[int32]openRequest
 }
 
-// openRequest is what one request adds to its target's tokens.
+// openRequest records a request in flight, with the tokens that it adds to its target's prefillTokens.
 type openRequest struct {
 	target int32
 	tokens int64
@@ -176,8 +178,7 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 	p.matchPrompt(r, v)
 
 	// Extend the counters to any targets that have joined the pool.
-	p.prefillTokens = append(p.prefillTokens,
-		make([]int64, v.Len()-len(p.prefillTokens))...)
+	p.prefillTokens = append(p.prefillTokens, make([]int64, v.Len()-len(p.prefillTokens))...)
 	p.inFlight = append(p.inFlight, make([]int, v.Len()-len(p.inFlight))...)
 
 	reason := p.filterByAffinity(v)
@@ -201,8 +202,7 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 
 	r.Decision.Consider(p.filteredTargets)
 	for _, i := range p.filteredTargets {
-		p.best.offer(int(i),
-			float64(min(p.prefillTokens[i]+p.unmatchedTokens(r, int(i)), maxScoredTokens)))
+		p.best.offer(int(i), float64(min(p.prefillTokens[i]+p.unmatchedTokens(r, int(i)), maxScoredTokens)))
 	}
 
 	c, err := p.pick(r, v, reason)
@@ -215,8 +215,8 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 	return c, err
 }
 
-// queueDepth returns a target's queue length: the scraped one or, if more, the requests in flight that were not running
-// at the scrape (Detector.queueDepth).
+// queueDepth estimates a target's queue length as llm-d's Detector.queueDepth does. The scraped length may be stale, so
+// the result is at least the requests in flight minus the number that were running at the scrape.
 func (p *baselineProfile) queueDepth(target int32) int {
 	gauges := &p.gauges[target]
 	return max(gauges.waiting, p.inFlight[target]-gauges.running)
@@ -227,8 +227,8 @@ func (p *baselineProfile) unmatchedTokens(r *Request, target int) int64 {
 	return int64(max(int(r.InputTokens), p.index.promptTokens) - p.index.matchByTarget[target].tokens)
 }
 
-// filterByAffinity applies the prefix cache affinity filter (step 1). It sets p.filteredTargets, and returns the reason
-// for the log.
+// filterByAffinity applies the prefix cache affinity filter (step 1 of [baselineProfile]). It sets p.filteredTargets,
+// and returns the reason for the log.
 func (p *baselineProfile) filterByAffinity(v View) (reason string) {
 	p.filteredTargets = p.filteredTargets[:0]
 	stickyMs, otherMs := math.Inf(1), math.Inf(1) // the shortest wait with and without affinity

@@ -36,8 +36,8 @@ func (p *endpointPicker) refreshGauges(v View, nowMs float64) {
 	}
 }
 
-// dropSaturated removes the filtered targets that have reached a threshold, unless none would remain. This is
-// the utilization detector's Filter, which llm-d's loader appends to every profile (ensureSaturationDetector).
+// dropSaturated removes from p.filteredTargets the targets that have reached a threshold, unless none would remain.
+// This is the utilization detector's Filter, which llm-d's loader appends to every profile (ensureSaturationDetector).
 func (p *endpointPicker) dropSaturated(waiting func(target int32) int) {
 	saturated := func(i int32) bool {
 		longQueue := p.QueueDepthThreshold > 0 && waiting(i) >= p.QueueDepthThreshold

@@ -21,7 +21,7 @@ func (t *minTargets) offer(target int, value float64) {
 	}
 }
 
-// randomPicker returns a function that picks one of some targets at random.
+// randomPicker returns a function that picks a target uniformly. A single target consumes no random number.
 func randomPicker(rng *arrival.Rand) func(targets []int32) int32 {
 	return func(targets []int32) int32 {
 		if len(targets) == 1 {

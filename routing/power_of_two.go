@@ -39,10 +39,7 @@ func (p *PowerOfTwo) RouteInstance(r *Request, v View, _ float64) (Choice, error
 		if b >= a {
 			b++
 		}
-		pair = append(pair,
-			int32(nthCandidate(v, min(a, b))),
-			int32(nthCandidate(v, max(a, b))),
-		)
+		pair = append(pair, int32(nthCandidate(v, min(a, b))), int32(nthCandidate(v, max(a, b))))
 	}
 
 	r.Decision.Consider(pair)

@@ -9,9 +9,9 @@ import (
 // promptIndex indexes the prompts that a router has sent to each target. Production routers keep such an index instead
 // of asking the engines' caches, so the index holds no outputs and does not learn of the engines' evictions.
 //
-// It is one radix tree for all targets. A node is a segment of tokens, and has a hold for each target that was sent
-// those tokens. The holds also form LRU lists, by which the index is trimmed. Lengths are in tokens and are multiples
-// of unitTokens. A prompt costs one step per branch and trace block, not per token.
+// It is one radix tree for all targets. A node is a segment of tokens, and has a hold (a [segmentHold]) for each target
+// that was sent those tokens. The holds also form LRU lists, by which the index is trimmed. Lengths are in tokens and
+// are multiples of unitTokens. A prompt costs one step per branch and trace block, not per token.
 //
 // A decision calls match, reads each target's matchFraction, and calls add for the chosen target. add relies on the
 // path that match has left, so no other match or trim may come between.
@@ -20,15 +20,15 @@ type promptIndex struct {
 	sharesLRU  bool // all targets share one LRU list and size limit
 	children   map[childKey]*segment
 	lruLists   []*lruList    // by target, or one for all
-	numSent    int64         // prompts
+	numSent    int64         // prompts added so far
 	runs       [2]token.Runs // scratch
 
 	// The result of the last match.
 	prompt        *token.Seq
 	promptTokens  int
-	path          []*segment    // the segments that the prompt enters
-	matchedTokens int           // leading tokens that are in the tree
-	matchByTarget []targetMatch // by target
+	path          []*segment // the segments that the prompt enters
+	matchedTokens int        // leading tokens that are in the tree
+	matchByTarget []targetMatch
 }
 
 // targetMatch is how many leading tokens of a prompt a target holds. firstPrompt is copied from the hold in which the
@@ -38,7 +38,7 @@ type targetMatch struct {
 	firstPrompt int64
 }
 
-// childKey leads from a segment, nil for the root, to the child whose first unit of tokens has that hash.
+// childKey identifies a segment by its parent, which is nil for the root, and the hash of its first unit of tokens.
 type childKey struct {
 	parent *segment
 	hash   uint64
@@ -53,8 +53,8 @@ type segment struct {
 	holds    []*segmentHold
 }
 
-// segmentHold says that a target has a segment up to position to. The target then has all of the segment's ancestors
-// too.
+// segmentHold records that a target has the tokens [segment.from, to). The target then has all of the segment's
+// ancestors too.
 type segmentHold struct {
 	segment      *segment
 	target       int32
@@ -78,7 +78,9 @@ func newPromptIndex(unitTokens int, sharesLRU bool) *promptIndex {
 // unit counts as a whole one, and matches only the same partial unit.
 func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 	p.prompt = prompt
-	p.promptTokens = min((prompt.Len()+p.unitTokens-1)/p.unitTokens, maxTokens/p.unitTokens) * p.unitTokens // rounds the prompt up and the limit down
+
+	// Round the prompt up and the limit down to whole units.
+	p.promptTokens = min((prompt.Len()+p.unitTokens-1)/p.unitTokens, maxTokens/p.unitTokens) * p.unitTokens
 	p.matchByTarget = slices.Grow(p.matchByTarget[:0], numTargets)[:numTargets]
 	clear(p.matchByTarget)
 	p.path, p.matchedTokens = p.path[:0], 0
@@ -87,7 +89,8 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 	var seg *segment  // nil is the root
 	// Descend for as long as the prompt goes on and has matched the whole of seg.
 	for p.matchedTokens < p.promptTokens && (seg == nil || p.matchedTokens == seg.to) {
-		if p.matchedTokens < commonTokens && seg.nextSharesPrompt() { // the last comparison covers the child, as for a session's earlier turns
+		// Skip the lookup if the last comparison already covers the child, as it does for a session's earlier turns.
+		if p.matchedTokens < commonTokens && seg.nextSharesPrompt() {
 			seg = seg.next
 		} else {
 			seg = p.children[p.childKey(seg, p.prompt, p.matchedTokens)]
@@ -96,8 +99,8 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 			}
 			p.runs[0].Set(prompt, 0)
 			p.runs[1].Set(seg.prompt, 0)
-			commonTokens = p.runs[0].Mismatch(
-				&p.runs[1], seg.from+p.unitTokens, p.promptTokens) / p.unitTokens * p.unitTokens
+			commonTokens = p.runs[0].Mismatch(&p.runs[1], seg.from+p.unitTokens, p.promptTokens) /
+				p.unitTokens * p.unitTokens
 		}
 
 		p.path = append(p.path, seg)
@@ -111,13 +114,10 @@ func (p *promptIndex) match(prompt *token.Seq, maxTokens, numTargets int) {
 // nextSharesPrompt reports whether s.next is still a child of s in the tree, and has the same prompt as s. A comparison
 // with that prompt then holds for the child too.
 func (s *segment) nextSharesPrompt() bool {
-	return s.next != nil &&
-		s.next.parent == s &&
-		s.next.prompt == s.prompt &&
-		len(s.next.holds) > 0
+	return s.next != nil && s.next.parent == s && s.next.prompt == s.prompt && len(s.next.holds) > 0
 }
 
-// matchFraction returns the part of the matched prompt that a target holds.
+// matchFraction returns the fraction of the last matched prompt that a target holds.
 func (p *promptIndex) matchFraction(target int) float64 {
 	return float64(p.matchByTarget[target].tokens) / float64(max(p.promptTokens, 1))
 }
@@ -209,7 +209,7 @@ func (p *promptIndex) split(s *segment, pos int) *segment {
 	return head
 }
 
-// lruListFor returns the LRU list that holds a target's segments.
+// lruListFor returns the LRU list of a target's holds, and creates it if necessary.
 func (p *promptIndex) lruListFor(target int32) *lruList {
 	if p.sharesLRU {
 		target = 0
@@ -222,7 +222,7 @@ func (p *promptIndex) lruListFor(target int32) *lruList {
 	return p.lruLists[target]
 }
 
-// trim forgets the least recently used tokens of a list until at most the given number is left.
+// trim evicts the least recently used tokens of a list until at most maxTokens are left.
 func (p *promptIndex) trim(list *lruList, maxTokens int) {
 	for list.tokens > maxTokens {
 		h := list.ring.newer
@@ -245,7 +245,8 @@ func (p *promptIndex) dropRemovedWorker(c Change) {
 	}
 }
 
-// shortenHold lets a hold end at position to, and removes it if nothing is left.
+// shortenHold truncates a hold at the given position. It removes a hold that becomes empty, and a segment that loses
+// its last hold.
 func (p *promptIndex) shortenHold(list *lruList, h *segmentHold, end int) {
 	list.tokens -= h.to - end
 	h.to = end

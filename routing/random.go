@@ -27,7 +27,6 @@ func (p *Random) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
 	return Choice{Row: r.Row, Target: int32(target), Reason: "drawn"}, nil
 }
 
-// numCandidates returns the number of targets that take requests.
 func numCandidates(v View) (n uint64) {
 	for range Candidates(v) {
 		n++

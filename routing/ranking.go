@@ -32,7 +32,6 @@ func (r *ranking[K]) rankTargets(v View, key func(target int) K) []int32 {
 	return r.ids
 }
 
-// loadRanking ranks targets by load.
 type loadRanking struct{ ranking[float64] }
 
 func (r *loadRanking) rankTargets(v View, alpha float64) []int32 {

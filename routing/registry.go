@@ -66,7 +66,7 @@ var (
 	globalRegistry registry[func(GlobalSettings) GlobalRouter]
 )
 
-// registry holds policies by name.
+// registry holds policies, sorted by name.
 type registry[New any] []Policy[New]
 
 func (r *registry[New]) add(p Policy[New]) {
@@ -75,9 +75,7 @@ func (r *registry[New]) add(p Policy[New]) {
 	}
 	parameter.Of(p.Parameters) // panics on an invalid struct, now rather than in a run
 	*r = append(*r, p)
-	slices.SortFunc(*r, func(a, b Policy[New]) int {
-		return cmp.Compare(a.Mode, b.Mode)
-	})
+	slices.SortFunc(*r, func(a, b Policy[New]) int { return cmp.Compare(a.Mode, b.Mode) })
 }
 
 // listPolicies returns all policies but [Program].
@@ -103,7 +101,7 @@ func (r registry[New]) mustFind(mode string) *Policy[New] {
 	return p
 }
 
-// checkMode records a problem unless a policy has that name.
+// checkMode records a problem unless mode names a registered policy.
 func (r registry[New]) checkMode(mode string, p *setting.Problems) {
 	var known []string
 	for _, listed := range r.listPolicies() {
@@ -116,8 +114,8 @@ func (r registry[New]) checkMode(mode string, p *setting.Problems) {
 	}
 }
 
-// unmetNeedsError returns a message if the named policy needs something in missing, or nil. It lists the policies that
-// do not.
+// unmetNeedsError returns an error if the named policy has one of the missing needs, and nil otherwise. The error lists
+// the policies that would work.
 func (r registry[New]) unmetNeedsError(mode string, missing Needs, needs func(*Policy[New]) Needs) *usererr.Error {
 	unmet := needs(r.mustFind(mode)) & missing
 	if unmet == 0 {

@@ -18,7 +18,8 @@ const rendezvousSeed = 1337
 type rendezvousRanking struct{ ranking[uint64] }
 
 func (r *rendezvousRanking) rankTargets(v View, key uint64) []int32 {
-	return r.ranking.rankTargets(v, func(i int) uint64 { return ^rendezvousWeight(key, i) }) // inverted, so that the largest sorts first
+	// The weight is inverted, so that the largest sorts first.
+	return r.ranking.rankTargets(v, func(i int) uint64 { return ^rendezvousWeight(key, i) })
 }
 
 func rendezvousWeight(key uint64, target int) uint64 {
@@ -28,10 +29,8 @@ func rendezvousWeight(key uint64, target int) uint64 {
 	return xxh3.HashSeed(b[:], rendezvousSeed)
 }
 
-// sessionKey returns the key of a session.
 func sessionKey(session string) uint64 { return xxh3.HashStringSeed(session, rendezvousSeed) }
 
-// prefixKey returns the key of a prefix with these block keys.
 func prefixKey(keys []token.Key) uint64 {
 	var stack [16 * 8]byte
 	b := stack[:0]

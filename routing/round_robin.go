@@ -13,7 +13,7 @@ func init() {
 		Doc:  "the next instance in turn, and the next DP rank in it",
 		New: func(s Settings, _ *arrival.Rand) Placement {
 			rr := NewRoundRobin()
-			rr.ranksFirst = s.inPDPair // in a prefill or decode pool
+			rr.ranksFirst = s.inPDPair
 			return Immediate(rr, 0)
 		},
 	})
@@ -53,11 +53,7 @@ func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, erro
 	if ranks := len(rr.workers[0].targets); rr.ranksFirst && r.Rank < 0 {
 		pos := rr.cursor % (len(rr.workers) * ranks)
 		rr.cursor = pos + 1
-		return Choice{
-			Row:    r.Row,
-			Target: rr.workers[pos/ranks].targets[pos%ranks],
-			Reason: "next_in_turn",
-		}, nil
+		return Choice{Row: r.Row, Target: rr.workers[pos/ranks].targets[pos%ranks], Reason: "next_in_turn"}, nil
 	}
 
 	i := rr.cursor % len(rr.workers)
@@ -83,11 +79,8 @@ func (rr *RoundRobin) Worker(c Change) {
 	})
 	switch {
 	case c.State == Ready && !found:
-		rr.workers = slices.Insert(rr.workers, i, worker{
-			c.Worker,
-			slices.Clone(c.Targets),
-			rr.savedRankCursors[c.Worker],
-		})
+		rr.workers = slices.Insert(rr.workers, i,
+			worker{c.Worker, slices.Clone(c.Targets), rr.savedRankCursors[c.Worker]})
 		delete(rr.savedRankCursors, c.Worker)
 	case c.State != Ready && found:
 		rr.savedRankCursors[c.Worker] = rr.workers[i].rankCursor

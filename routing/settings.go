@@ -32,8 +32,8 @@ type Settings struct {
 	CacheAwareSettings `yaml:",inline"`
 	LLMDSettings       `yaml:",inline"`
 
-	// Parameters holds the section policy of the configuration. A [Policy]'s New gets it as a struct of the same type
-	// as that policy's own Parameters.
+	// Parameters holds the section `policy:` of the configuration. A [Policy]'s New gets it as a struct of the same
+	// type as that policy's own Parameters.
 	Parameters any `yaml:"-" json:"-"`
 
 	inPDPair bool // the pool belongs to a prefill/decode pair
@@ -116,9 +116,9 @@ type GlobalSettings struct {
 	LengthPenaltyWeight float64 `yaml:"length_penalty_weight" json:"length_penalty_weight" doc:"bucket_score: weight of the distance to the bucket's range"`
 	LoadWeight          float64 `yaml:"load_weight" json:"load_weight" doc:"bucket_score: weight of the load"`
 	CacheWeight         float64 `yaml:"cache_weight" json:"cache_weight" doc:"bucket_score: weight of the miss rate"`
-	// Distance is width if it is empty, as in settings that were stored without it.
+	// An empty Distance means "width", because older stored settings lack this key.
 	Distance string `yaml:"distance" json:"distance" doc:"bucket_score: the distance to a range is the log₂ of the ratio to its nearest border, or a share of its width" enum:"ratio,width"`
-	// LoadBasis is slots if it is empty, for the same reason.
+	// An empty LoadBasis means "slots", for the same reason.
 	LoadBasis string `yaml:"load_basis" json:"load_basis" doc:"a bucket's load is its requests divided by those that fit both its KV cache and max_num_seqs, or by max_num_seqs alone" enum:"capacity,slots"`
 
 	SpillLoad   float64 `yaml:"spill_load" json:"spill_load" doc:"spill: load above which requests go to the next larger bucket"`

@@ -79,8 +79,8 @@ func (s CacheAwareSettings) checkCacheAware(p *setting.Problems) {
 	}
 }
 
-// checkLLMD validates the keys of llm_d. isSelected says that the mode is llm_d. Other modes accept zero values,
-// because settings that were stored before these keys existed have them.
+// checkLLMD validates the keys of llm_d. isSelected says that the mode is llm_d. Other modes accept zero values, so
+// that settings stored before these keys existed stay valid.
 func (s LLMDSettings) checkLLMD(p *setting.Problems, isSelected bool) {
 	checkChoice(p, "profile", s.Profile, DefaultProfile, OptimizedBaseline)
 	checkWeight(p, "queue_scorer_weight", s.QueueWeight)

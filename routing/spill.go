@@ -35,9 +35,7 @@ func (p Spill) routeBy(load loadRule, r *Request, buckets []BucketView) (BucketC
 		return noBucket, err
 	}
 	next := home + 1
-	if int(next) < len(buckets) &&
-		load(buckets[home]) > p.Load &&
-		load(buckets[next]) < p.Load {
+	if int(next) < len(buckets) && load(buckets[home]) > p.Load && load(buckets[next]) < p.Load {
 		return BucketChoice{next, "spilled"}, nil
 	}
 	return BucketChoice{home, "home_bucket"}, nil

@@ -22,8 +22,8 @@ type View interface {
 
 	// BlockSize returns the number of tokens in a KV block.
 	BlockSize() int
-	// Keys returns the keys of the prompt's first full blocks, up to the given number. If the content
-	// is unknown, they follow from the request's ID, so that no other prompt has them. Without an ID there are none.
+	// Keys returns the keys of the prompt's first full blocks, up to maxBlocks. If the content is unknown, the keys are
+	// derived from the request's ID, so that no other prompt has them. If the ID is empty too, there are no keys.
 	Keys(maxBlocks int) []token.Key
 	// Prefix returns prefix(i) for each target: the leading prompt blocks that the meta store lists
 	// for it, at most [MaxPrefix], or 0 if the content is unknown.
@@ -35,8 +35,8 @@ type View interface {
 	// GPU memory (L0) and then in host memory (L1).
 	Resident(target int, prompt *token.Seq) int
 
-	// PrefillMs returns price(tokens), the time to prefill that many tokens of one prompt without a
-	// prefix; false if the latency model has no estimate.
+	// PrefillMs returns the time to prefill that many tokens of one prompt without a cached prefix, which
+	// docs/design/buckets.md calls price(T). It returns false if the latency model has no estimate.
 	PrefillMs(tokens int64) (float64, bool)
 	// Remote reports whether instances fetch blocks from one another.
 	Remote() bool
@@ -71,7 +71,7 @@ type Order struct {
 	PrefillTokens bool // the count is outstanding_prefill_tokens, not queue_len + running
 }
 
-// Count returns the count by which the order first compares a target with that load.
+// Count returns the primary sort key of a target with load l.
 func (o Order) Count(l engine.Load) int {
 	if o.PrefillTokens {
 		return l.PrefillTokens
@@ -85,7 +85,7 @@ type Ordered interface {
 	Lowest(Order) (target int, ok bool)
 }
 
-// chooseLowest returns the first candidate in an order.
+// chooseLowest routes r to the candidate that sorts first. An [Ordered] view can save the scan of all candidates.
 func chooseLowest(r *Request, v View, order Order, reason string) (Choice, error) {
 	if o, ok := v.(Ordered); ok {
 		if target, found := o.Lowest(order); found {

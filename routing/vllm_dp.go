@@ -42,20 +42,20 @@ func init() {
 type rankBalancer struct {
 	Placement          // adapts this type's RouteInstance
 	instancesPerServer int32
-	numClients         int // API servers of one server; 0: one for each rank
+	numClients         int // API servers per server; 0 means as many as the server has ranks
 	rng                *arrival.Rand
 
 	servers      map[int32]*dpServer
-	readyServers []*dpServer    // those with a rank, by id
+	readyServers []*dpServer    // the servers with a ready rank, sorted by id
 	counterByRow map[int32]*int // the dpClient.numOpen that counts the request
 }
 
 // statsIntervalMs is min_stats_update_interval_ms of vLLM's DPCoordinator.
 const statsIntervalMs = 100
 
-// dpServer is one vllm serve.
+// dpServer is the server that one `vllm serve` command starts.
 type dpServer struct {
-	ranks              []*dpRank   // those that take requests, by target
+	ranks              []*dpRank   // the ranks that take requests, sorted by target
 	scanStarts         map[int]int // by API server, where its next scan begins
 	lastReportInterval float64
 }
@@ -73,7 +73,8 @@ type dpClient struct{ numOpen, sentSinceReport int }
 
 // Worker implements [Follower].
 func (b *rankBalancer) Worker(c Change) {
-	// By default, an instance with several ranks is a server of its own. Otherwise all instances form one server.
+	// Without instances_per_server, an instance with several ranks is a server of its own, and instances with one rank
+	// all form one server.
 	if b.instancesPerServer == 0 {
 		b.instancesPerServer = math.MaxInt32
 		if len(c.Targets) > 1 {
@@ -175,7 +176,8 @@ func (s *dpServer) refreshLoads(v View, nowMs float64, numClients int) {
 	}
 }
 
-// pickRank returns the rank that an API server picks.
+// pickRank returns the rank with the lowest score for the API server numbered client. It counts the request in
+// sentSinceReport, and advances that API server's scan start.
 func (s *dpServer) pickRank(client, numClients int, d *Decision) (best *dpRank) {
 	start, scanned := s.scanStarts[client]
 	if !scanned { // the API servers' first scans start at evenly spaced ranks

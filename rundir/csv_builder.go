@@ -15,11 +15,11 @@ type optionalInt int32
 // csvBuilder builds CSV lines. Floats use the shortest text that round-trips; undefined values are empty.
 type csvBuilder struct {
 	text               []byte
-	lastFloat          float64 // on the current line
-	lastStart, lastEnd int     // its range in text; lastStart is -1 if there is none
+	lastFloat          float64 // the last float appended to the current line
+	lastStart, lastEnd int     // where lastFloat is in text; lastStart is -1 if there is none
 }
 
-// appendCell appends the cell of a field and a comma.
+// appendCell appends the value that field points to, followed by a comma.
 func (c *csvBuilder) appendCell(field any) {
 	switch v := field.(type) {
 	case *float64:
@@ -47,14 +47,14 @@ func (c *csvBuilder) appendCell(field any) {
 // matchNames are the cells of metrics.Match.
 var matchNames = [...]string{metrics.NoHome: "", metrics.Matched: "true", metrics.Strayed: "false"}
 
-// beginLine starts a line.
+// beginLine forgets the previous line's last float, whose text may no longer be in the buffer.
 func (c *csvBuilder) beginLine() { c.lastStart = -1 }
 
 // endLine replaces the trailing comma with a newline.
 func (c *csvBuilder) endLine() { c.text[len(c.text)-1] = '\n' }
 
-// appendFloat appends a number. Adjacent values are often equal (submit = arrival, end = last token), so it
-// reuses the previous text when it can.
+// appendFloat reuses the text of the previous float when it can, because adjacent values are often equal (submit =
+// arrival, end = last token). It appends nothing for NaN or an infinity.
 func (c *csvBuilder) appendFloat(v float64) {
 	switch {
 	case c.lastStart >= 0 && v == c.lastFloat && v != 0:
@@ -92,7 +92,6 @@ func (c *csvBuilder) appendString(s string) {
 	c.text = append(c.text, '"')
 }
 
-// appendJSONString appends s as a JSON string.
 func appendJSONString(b []byte, s string) []byte {
 	quoted, _ := json.Marshal(s) // marshalling a string cannot fail
 	return append(b, quoted...)

@@ -83,8 +83,9 @@ func appendDigits(b []byte, n uint64, digits int) []byte {
 	return appendLastDigits(b, eightDigits(n), digits)
 }
 
-// eightDigits returns the digits of n < 1e8 as bytes, the first one lowest. It halves all parts of the
-// number at once: 10486 / 2^20 divides four digits by 100, and 103 / 2^10 two digits by 10.
+// eightDigits returns the eight decimal digits of n < 1e8, one per byte, with the most significant digit in the lowest
+// byte. It splits n into groups of four, two and then one digit, and divides all groups at once: multiplying by 10486 /
+// 2^20 divides four digits by 100, and multiplying by 103 / 2^10 divides two digits by 10.
 func eightDigits(n uint64) uint64 {
 	parts := n/1e4 | n%1e4<<32
 	high := parts * 10486 >> 20 & 0x0000007f_0000007f
@@ -93,7 +94,7 @@ func eightDigits(n uint64) uint64 {
 	return high | (parts-10*high)<<8
 }
 
-// appendLastDigits appends the last n of eight digits.
+// appendLastDigits appends, in ASCII, the last n digits of a result of [eightDigits].
 func appendLastDigits(b []byte, digits uint64, n int) []byte {
 	return binary.LittleEndian.AppendUint64(b, (digits|0x30303030_30303030)>>uint(64-8*n))[:len(b)+n]
 }

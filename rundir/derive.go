@@ -10,8 +10,8 @@ import (
 // TimelineFile is the run as a trace for Perfetto.
 const TimelineFile = "timeline.json.gz"
 
-// Derive registers a file that Close generates from source. Call it after starting source; otherwise
-// it does nothing.
+// Derive registers a file that Close generates by converting the file named source. It does nothing unless the draft
+// has already started that source file.
 func (d *Draft) Derive(name, source string, convert func(dst io.Writer, src io.Reader) error) error {
 	i := slices.IndexFunc(d.files, func(f *File) bool {
 		return filepath.Base(f.path) == source

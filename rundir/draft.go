@@ -36,9 +36,9 @@ type Draft struct {
 	closed     bool
 }
 
-// Create starts a draft in dir, creating the folder if needed. It refuses a non-empty folder unless
-// overwrite is set and the folder holds only run files. The old run stays until the new one is
-// complete, and for good if that is interrupted or has no request: see [Draft.Dir].
+// Create starts a draft in dir, creating the folder if needed. It rejects a non-empty folder unless overwrite is set
+// and the folder holds only run files. The old run stays until the new one is complete. An old run with requests is not
+// replaced at all by a run that is interrupted or has no request: see [Draft.Dir].
 func Create(dir string, overwrite bool) (*Draft, error) {
 	d, err := newDraft(dir, overwrite)
 	if err == nil {
@@ -47,11 +47,12 @@ func Create(dir string, overwrite bool) (*Draft, error) {
 	return d, err
 }
 
-// Redo starts a draft that supersedes an earlier attempt at the same run, however it ends.
+// Redo starts a draft that replaces an earlier attempt at the same run, even if the new attempt is interrupted or has
+// no request.
 func Redo(dir string) (*Draft, error) { return newDraft(dir, true) }
 
-// Dir returns the folder of the run. After Close, it is one [Beside] the folder passed to [Create] if
-// the run was not allowed to replace the result there.
+// Dir returns the folder of the run. If the run was not allowed to replace the result in the folder passed to [Create],
+// then after Close this is another folder, made by [Beside].
 func (d *Draft) Dir() string { return d.dir }
 
 func newDraft(dir string, overwrite bool) (*Draft, error) {
@@ -169,9 +170,9 @@ func (d *Draft) File(name string) (*File, error) {
 	return f, nil
 }
 
-// Close flushes all files, adds run.json and summary.json, and then renames the files into place.
-// An error leaves no temporary files. It also leaves an earlier run intact, or names the folder that has
-// the new one.
+// Close flushes all files, adds run.json and summary.json, and then renames the files into place. If it fails, it
+// leaves no temporary files. In a draft from [Create], an earlier run with requests is then still intact, or else the
+// error names the folder that holds the new run.
 func (d *Draft) Close(info *Info, summary *metrics.Summary) error {
 	info.Schema, info.Version = InfoSchema, InfoVersion
 	err := errors.Join(d.writeJSON(SummaryFile, summary), d.writeJSON(InfoFile, info))
@@ -219,7 +220,6 @@ func (d *Draft) Abort() error {
 	return d.removeTemporaries()
 }
 
-// writeJSON writes a small file at once.
 func (d *Draft) writeJSON(name string, v any) error {
 	f, err := d.File(name)
 	if err != nil {
@@ -286,7 +286,8 @@ func (d *Draft) publish() error {
 	return infoFile.rename()
 }
 
-// publishBeside completes the run beside the earlier one, which it then replaces if it is finished.
+// publishBeside publishes the run in a new folder made by [Beside]. If finished is set, the run then replaces the
+// earlier one.
 func (d *Draft) publishBeside(finished bool) error {
 	dir := d.dir
 	beside, err := Beside(dir)

@@ -59,7 +59,7 @@ func (f *File) recordError(err error) {
 	f.err = usererr.New("%s cannot be written: %w", f.path, err)
 }
 
-// close completes the file under its temporary name.
+// close flushes and closes the file, which keeps its temporary name.
 func (f *File) close() error {
 	f.recordError(f.buffer.Flush())
 	f.recordError(f.file.Close())

@@ -25,7 +25,7 @@ type Info struct {
 	Seed        int64 `json:"seed"`
 	// Rules is the resolved rule set of the engine, such as "vllm-0.32".
 	Rules string `json:"rules"`
-	// LatencyModel names the model that priced the passes; LatencySource describes its data.
+	// LatencyModel names the model that predicted the pass times; LatencySource describes its data.
 	LatencyModel  string  `json:"latency_model"`
 	LatencySource string  `json:"latency_source,omitempty"`
 	Live          *Live   `json:"live,omitempty"` // nil for a simulation
@@ -34,14 +34,15 @@ type Info struct {
 	Inputs []Input `json:"inputs,omitempty"`
 	// Config is the resolved configuration, which reproduces the run.
 	Config json.RawMessage `json:"config"`
-	// Derived lists the keys of Config that the user did not set, but that followed from others. A
-	// section stands for all of its keys. It is nil in live runs and in those of older versions.
+	// Derived lists the keys of Config that the user did not set, but that were computed from other keys. The name of a
+	// section covers all of its keys. Derived is nil in live runs and in runs of older versions.
 	Derived []string `json:"derived,omitzero"`
-	// KeptDerived marks a changed repetition of a run without Derived, whose values it had to keep.
+	// KeptDerived marks a run that repeats, with changed settings, a stored run that lacks Derived. The stored run's
+	// derived values could not be identified, so they were kept and not recomputed.
 	KeptDerived bool `json:"kept_derived,omitempty"`
-	// CacheGroups says that num_gpu_blocks counts the blocks of a model's windows and states too.
+	// CacheGroups says that num_gpu_blocks also counts the blocks of a model's sliding-window and Mamba layers.
 	CacheGroups bool `json:"cache_groups,omitempty"`
-	// ServerCommand is set if settings came from the command line of a server, its report or a correction.
+	// ServerCommand is set if settings came from a server's command line, a server's report or a correction.
 	ServerCommand *ServerCommand `json:"server_command,omitempty"`
 	// Policy is set if the run was given a policy program.
 	Policy *Policy `json:"policy,omitempty"`
@@ -77,7 +78,8 @@ type Trace struct {
 	// OtherChoiceShare is the ratio of their tokens to those of the first choices.
 	OtherChoices     int64   `json:"other_choices,omitempty"`
 	OtherChoiceShare float64 `json:"other_choice_share,omitempty"`
-	// Reading says how a request log was read. It is "" for other traces, and up to version 0.5.0.
+	// Reading describes how a request log was interpreted. It is "" for other traces, and in runs written by version
+	// 0.5.0 or earlier.
 	Reading string `json:"reading,omitempty"`
 	// Shape and Content are the hashes of [trace.Report.Fingerprints]. Older versions lack them.
 	Shape   string `json:"shape,omitempty"`
@@ -103,20 +105,21 @@ type Wall struct {
 type ServerCommand struct {
 	Keys       []string `json:"keys"`                 // the configuration keys that the command set
 	Unmodelled []string `json:"unmodelled,omitempty"` // flags and environment variables, without their values
-	Tuning     []string `json:"tuning,omitempty"`     // likewise, those that only tune kernels
-	OfImages   []string `json:"of_images,omitempty"`  // likewise, those that change only what images cost
-	Replicas   int      `json:"replicas,omitempty"`   // independent engines that it starts, if several
-	// Notes holds what was assumed in reading it, by the key that each sentence is about, or "".
+	Tuning     []string `json:"tuning,omitempty"`     // like Unmodelled, for flags that only tune kernels
+	OfImages   []string `json:"of_images,omitempty"`  // like Unmodelled, for flags that affect only images
+	Replicas   int      `json:"replicas,omitempty"`   // the number of independent engines started, if several
+	// Notes holds the assumptions made in reading the command, by the configuration key that each concerns. Notes that
+	// concern no key are under "".
 	Notes map[string][]string `json:"notes,omitempty"`
-	// Routine holds the Notes that are no reason for caution.
+	// Routine lists the Notes that need no warning.
 	Routine []string `json:"routine,omitempty"`
-	// Servers holds the commands with variables in place of their secrets, the version and a reported KV cache. It is
-	// nil up to version 0.7.
+	// Servers holds the servers' commands (with variables in place of secrets), their version, and the KV cache that
+	// they reported. It is nil in runs written by version 0.7 or earlier.
 	Servers json.RawMessage `json:"servers,omitempty"`
 }
 
-// Policy is what a run keeps of a policy program. The command is left out: it may hold secrets, and
-// nothing may start it but a command line.
+// Policy is what a run keeps of a policy program. The program's command is left out, because it may hold secrets, and
+// because only a command line, never a stored run, may start the program.
 type Policy struct {
 	Name   string `json:"name"`
 	Digest string `json:"digest"` // hash of the command and the files that it names: "sha256:…"

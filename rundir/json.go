@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// MarshalJSON writes a line of per_request.csv as an object, its columns in order;
-// an empty cell is null.
+// MarshalJSON writes a line of per_request.csv as an object, with its columns in order. An empty cell is null. The
+// columns for speculation and the class are left out.
 func (r *Record) MarshalJSON() ([]byte, error) {
 	record := *r
 	record.fillDerived()

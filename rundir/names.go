@@ -26,7 +26,7 @@ const (
 	ScrapesFile = "server_metrics.csv"
 )
 
-// fileNames lists all valid run files. Other packages write the unnamed ones with [Draft.File].
+// fileNames lists the names that [Draft.File] accepts. Other packages write the files that have no constant here.
 var fileNames = []string{InfoFile, SummaryFile, RequestsFile,
 	SamplesFile, TokensFile, RoutingFile, FleetFile, IdealFile,
 	"passes.jsonl", TimelineFile,
@@ -34,7 +34,7 @@ var fileNames = []string{InfoFile, SummaryFile, RequestsFile,
 	"per_request.parquet", "instances.parquet",
 	LiveFile, CallsFile, ToolsFile, TasksFile, ScrapesFile}
 
-// isRunFile reports whether a file of that name belongs to a run, complete or not.
+// isRunFile reports whether name is the final or the temporary name of a run's file.
 func isRunFile(name string) bool {
 	return slices.Contains(fileNames, name) || isTemporary(name)
 }

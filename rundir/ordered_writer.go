@@ -25,7 +25,7 @@ type chunk[T any] struct {
 	done  chan struct{}
 }
 
-// nextSlot returns the slot for the next item.
+// nextSlot adds a zero item and returns it. The caller must fill it before it uses the writer again.
 func (o *orderedWriter[T]) nextSlot() *T {
 	if o.currentChunk != nil && len(o.currentChunk.items) == chunkLen {
 		o.startFormatting()
@@ -40,7 +40,8 @@ func (o *orderedWriter[T]) nextSlot() *T {
 	return &c.items[len(c.items)-1]
 }
 
-// startFormatting starts formatting the current chunk.
+// startFormatting formats the current chunk in a new goroutine. If too many chunks are pending, it first writes the
+// oldest.
 func (o *orderedWriter[T]) startFormatting() {
 	if len(o.pendingChunks) == maxPendingChunks {
 		o.writeOldest()
@@ -51,7 +52,7 @@ func (o *orderedWriter[T]) startFormatting() {
 		c.text = c.text[:0]
 		for i := range c.items {
 			c.text = o.format(c.text, &c.items[i])
-			if i == 0 { // the others are about as long
+			if i == 0 { // reserve space, assuming that the other lines are about as long
 				c.text = slices.Grow(c.text, min(len(c.text), 1<<10)*len(c.items))
 			}
 		}
@@ -83,7 +84,7 @@ func (o *orderedWriter[T]) flush() {
 	}
 }
 
-// emptyChunk returns an empty chunk, reusing a spare if possible.
+// emptyChunk reuses one of freeChunks if possible.
 func (o *orderedWriter[T]) emptyChunk() *chunk[T] {
 	if n := len(o.freeChunks); n > 0 {
 		c := o.freeChunks[n-1]

@@ -24,10 +24,9 @@ type CellError struct {
 
 func (e *CellError) Error() string { return e.Message().Error() }
 
-// Message returns the error as a statement.
+// Message returns the error as a structured message for the user, with its file and line.
 func (e *CellError) Message() *usererr.Error {
-	return usererr.Invalid(e.Field, e.Value, e.Want).
-		At(fmt.Sprintf("%s:%d", e.File, e.Line))
+	return usererr.Invalid(e.Field, e.Value, e.Want).At(fmt.Sprintf("%s:%d", e.File, e.Line))
 }
 
 // RequestReader reads the lines of per_request.csv.
@@ -37,14 +36,14 @@ type RequestReader struct {
 	buckets        []string
 	columns        []*column // in file order; nil for an unknown column
 	hasLiveColumns bool
-	hasPartColumns bool // those of [RequestParts]
+	hasPartColumns bool // the file has columns of [RequestParts]
 	close          func() error
 	scratchLoss    metrics.Loss
 	scratchImages  metrics.Images
 }
 
-// NewRequestReader starts reading. name appears in errors, and buckets lists the bucket names by
-// id. Columns are found by name. Unknown columns are ignored, and those of live runs are optional.
+// NewRequestReader starts reading. name appears in errors, and buckets lists the bucket names by id. Columns are found
+// by name. The columns that every run has are required, and unknown ones are ignored.
 func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReader, error) {
 	csv, err := table.OpenResaved(name, r, commonColumns[0].name)
 	if err != nil {

@@ -69,7 +69,8 @@ var commonColumns = slices.Concat([]column{
 	{"load_wait_ms", func(r *Record) any { return &r.Tiers.LoadWaitMs }},
 })
 
-// tierHitColumns returns a column for the blocks from each cache tier that every run names.
+// tierHitColumns returns a column for the blocks found in each cache tier. The shared store's column is optional, and
+// is in storeColumns.
 func tierHitColumns() (columns []column) {
 	for _, source := range tier.Shown(false) {
 		columns = append(columns, column{
@@ -83,7 +84,6 @@ func tierHitColumns() (columns []column) {
 // classColumns come last in a run with classes.
 var classColumns = []column{{"class", func(r *Record) any { return &r.Class }}}
 
-// headerLine returns the CSV header line.
 func headerLine(columns []column) string {
 	names := make([]string, len(columns))
 	for i, c := range columns {
@@ -108,7 +108,7 @@ func (r *Record) fillDerived() {
 	}
 }
 
-// appendTo appends the record's line.
+// appendTo fills in the record's derived fields, and appends its line.
 func (r *Record) appendTo(c *csvBuilder, columns []column) {
 	r.fillDerived()
 	c.beginLine()

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Remove deletes a run and its folder. It refuses a folder that holds other files.
+// Remove deletes a run and its folder. It rejects a folder that holds other files.
 func Remove(dir string) error {
 	// The draft only serves to check the folder and to list its files.
 	d, err := newDraft(dir, true)

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Only a finished run replaces a result. So a run that is to replace one is first completed in a
-// folder [Beside] it, and stays there if it turns out interrupted or empty.
+// Only a finished run may replace a result. So the new run is first written to a separate folder, made by [Beside], and
+// stays there if it was interrupted or has no request.
 
 var (
 	repetitionName = regexp.MustCompile(`^repetition-[1-9][0-9]*$`)
@@ -37,7 +37,7 @@ const PredictionFolder = "prediction"
 
 func isPrediction(e fs.DirEntry) bool { return e.IsDir() && e.Name() == PredictionFolder }
 
-// Entries lists a folder of results, without a run that [Beside] had to put inside it.
+// Entries is [os.ReadDir] without the "unfinished" subfolders that [Beside] may have put inside dir.
 func Entries(dir string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
@@ -76,8 +76,8 @@ func Written(dir string) time.Time { return lastWritten(dir, InfoFile, JournalFi
 // HasJournal reports whether a run or one of its repetitions has a journal.
 func HasJournal(dir string) bool { return !lastWritten(dir, JournalFile).IsZero() }
 
-// isFinished reports whether a run may replace a result. A server has no trace and always ends by a
-// signal, so it is finished unless that cut off a request.
+// isFinished reports whether a run may replace a result: it must have a request, and not be interrupted. A simulated
+// server, which has no trace, always ends by a signal, so its run counts as interrupted only if a request was cut off.
 func isFinished(info *Info, a *metrics.Accounting) bool {
 	isIdleServer := len(info.Traces) == 0 && a.Unfinished == 0
 	return a.Offered > 0 && (!info.Interrupted || isIdleServer)
@@ -133,7 +133,8 @@ func Beside(dir string) (string, error) {
 	}
 }
 
-// Later returns the folder [Beside] dir with the latest run, if that is later than the one in dir.
+// Later returns the folder with the newest run among those that [Beside] has made for dir. It returns "" if none is
+// newer than the run in dir.
 func Later(dir string) (latestDir string) {
 	latestTime := Written(dir)
 
@@ -154,8 +155,8 @@ func Later(dir string) (latestDir string) {
 	return latestDir
 }
 
-// Replace moves the finished run or repetitions in from, a folder [Beside] dir, into dir, and deletes
-// those that were there. Where files can have two names, from stays whole until dir is.
+// Replace deletes the run or repetitions in dir, and moves there the finished ones in sourceDir, a folder made by
+// [Beside]. On a file system with hard links, sourceDir stays complete until dir is complete.
 func Replace(dir, sourceDir string) error {
 	err := removeRunFiles(dir)
 	if err == nil {
@@ -187,7 +188,8 @@ func removeRunFiles(dir string) error {
 	return err
 }
 
-// linkRunFiles gives the files in from a name in dir, run.json last.
+// linkRunFiles hard-links the files of sourceDir into dir, or moves them if linking fails. run.json comes last, because
+// it marks a complete run.
 func linkRunFiles(dir, sourceDir string) error {
 	entries, err := os.ReadDir(sourceDir)
 	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == InfoFile }); i >= 0 {

@@ -37,7 +37,6 @@ func Open(dir string) (*Run, error) {
 	return r, readJSON(filepath.Join(dir, SummaryFile), &r.Summary)
 }
 
-// readJSON reads one value from a file.
 func readJSON(path string, v any) error {
 	text, err := textfile.ReadFile(path)
 	if err != nil {

@@ -35,8 +35,7 @@ const minIntervalMs = 0.001
 func (s Settings) Validate() error {
 	var problems setting.Problems
 	problems.Check(s.SampleIntervalMs >= minIntervalMs && s.SampleIntervalMs <= math.MaxFloat64,
-		"sample_interval_ms", s.SampleIntervalMs,
-		"a finite number of at least 0.001 ms")
+		"sample_interval_ms", s.SampleIntervalMs, "a finite number of at least 0.001 ms")
 	if s.Dir != nil && *s.Dir == "" {
 		problems.Add(invalid.Setting("dir", `""`, usererr.Invalid(usererr.This, "", "the path of a folder")))
 	}

@@ -63,7 +63,7 @@ func TraceOf(t trace.Trace) Trace {
 // line.
 func Digest(t trace.Trace) string {
 	files := t.Report().Files
-	if source := t.Header().Source; len(files) == 0 && source.Digest != "" { // it was generated
+	if source := t.Header().Source; len(files) == 0 && source.Digest != "" { // a generated trace
 		return source.Digest
 	}
 	if len(files) == 1 {
@@ -77,8 +77,8 @@ func Digest(t trace.Trace) string {
 	return "sha256:" + hex.EncodeToString(sum.Sum(nil))
 }
 
-// ClassesOf returns the value of [metrics.Setup].Classes for a trace. It refuses too many classes, and
-// a target for a class that the trace lacks. sla may be nil.
+// ClassesOf returns the value of [metrics.Setup].Classes for a trace. It returns an error if the trace has too many
+// classes, or if sla, which may be nil, has a target for a class that the trace lacks.
 func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 	report := t.Report()
 	if len(report.Classes) > trace.MaxClasses {
@@ -89,11 +89,8 @@ func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 	var problems setting.Problems
 	for i, c := range sla.OwnTargets() {
 		if report.Classes[c.Name] <= 0 {
-			problems.Add(invalid.Setting(
-				fmt.Sprintf("sla.classes.%d.name", i),
-				c.Name,
-				unknownClassError(c.Name, report),
-			))
+			problems.Add(invalid.Setting(fmt.Sprintf("sla.classes.%d.name", i), c.Name,
+				unknownClassError(c.Name, report)))
 		}
 	}
 	if len(report.Classes) == 0 {
@@ -123,13 +120,13 @@ func unknownClassError(name string, r *trace.Report) *usererr.Error {
 	return usererr.Unknown(usererr.This, "class", name, classes)
 }
 
-// nonRequestReasons are the reasons for leaving out a row that loses no request.
+// nonRequestReasons are the reasons for leaving out a row that need no finding, because no request is lost.
 var nonRequestReasons = []string{
 	"a row of totals", "child", "no requests", trace.OtherModel, trace.NoCall, tasks.NeverBegun,
 }
 
-// TraceFindings returns the rows that a trace's reader left out, and what it had to assume. timed says
-// whether the run starts tasks at their recorded times.
+// TraceFindings returns findings about the rows that a trace's reader left out, and about what it had to assume. timed
+// says whether the run starts tasks at their recorded times.
 func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
 	report := t.Report()
 
@@ -180,7 +177,7 @@ func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
 	return findings
 }
 
-// readingFinding returns the finding that a reader's note becomes, with the name of the assumption that it states, if any.
+// readingFinding converts a trace reader's note to a finding. If the note states an assumption, the finding names it.
 func readingFinding(r *trace.Report, note trace.Note) metrics.Finding {
 	finding := metrics.Finding{
 		Code:   "trace_reading",

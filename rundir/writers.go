@@ -13,8 +13,8 @@ type Routing struct {
 	Parts                     bool     // [Draft.Requests] also writes the columns of [RequestParts]
 	Handoffs, Speculation     bool     // write the hand-off and speculation columns
 	LocalPolicies             []string // by bucket, in place of LocalPolicy; may be nil
-	Fleet, Faults             bool     // write the wait and retry columns, and those of the first loss
-	Tiers                     bool     // write the time of reloads
+	Fleet, Faults             bool     // Fleet: write router waits and retries; Faults: the first loss
+	Tiers                     bool     // write reload_wait_ms
 	Store                     bool     // write the columns of a shared store
 	Images                    bool     // write the columns of images
 	Classes                   bool     // write the class
@@ -56,7 +56,7 @@ func (d *Draft) Requests(routing Routing) (*Requests, error) {
 	return d.startRequests(routing, columns)
 }
 
-// startRequests starts per_request.csv with the given columns.
+// startRequests starts per_request.csv with columns, followed by the class if routing asks for it.
 func (d *Draft) startRequests(routing Routing, columns []column) (*Requests, error) {
 	if routing.Classes {
 		columns = slices.Concat(columns, classColumns)

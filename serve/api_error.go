@@ -42,7 +42,7 @@ func schemaError(field, format string, args ...any) *apiError {
 	return apiErr
 }
 
-// invalidValue says on one line that a field has an invalid value.
+// invalidValue returns a one-line message about a field's value. valid describes the values that are allowed.
 func invalidValue(field string, value any, valid string) string {
 	return usererr.Invalid(field, value, valid).OneLine()
 }
@@ -53,7 +53,6 @@ func (e *apiError) asStreamEvent() *apiError {
 	return e
 }
 
-// unknownModel returns the 404 error for a model that is not served.
 func unknownModel(name string) *apiError {
 	param := "model"
 	return &apiError{

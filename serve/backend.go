@@ -40,8 +40,8 @@ type Backend struct {
 	}
 }
 
-// NewBackend returns a backend whose clock starts with Run and runs at speed times real time. Speed
-// 0 never waits. stepper builds the stepper around the given callback.
+// NewBackend returns a backend whose clock starts with Run, and advances speed times as fast as real time. With a speed
+// of 0 it never waits. newStepper must return a stepper that reports its news to notify.
 func NewBackend(speed float64, newStepper func(notify func(simulate.News)) *simulate.Stepper) *Backend {
 	b := &Backend{
 		clock: simClock{speed: speed}, ticketsByRow: map[int32]*Ticket{}, listener: nopListener{},
@@ -128,7 +128,8 @@ func (b *Backend) step(nowMs float64, command func() error) error {
 	return nil
 }
 
-// runInLoop executes f in the goroutine of Run and waits for it.
+// runInLoop executes f in the goroutine of Run and waits for it. An error from f is not returned here, but stops the
+// backend.
 func (b *Backend) runInLoop(f func() error) error {
 	done := make(chan struct{})
 	command := func() error {
@@ -145,7 +146,7 @@ func (b *Backend) runInLoop(f func() error) error {
 	select {
 	case <-done:
 		return nil
-	case <-b.stopped: // the backend failed before running f
+	case <-b.stopped: // the backend stopped after it took the command
 		return ErrStopped
 	}
 }
@@ -227,7 +228,7 @@ func (b *Backend) dispatch(news simulate.News) {
 	}
 }
 
-// reportPreemptions reports a call's new preemptions to the listener.
+// reportPreemptions passes on the preemptions of a call that the listener has not yet counted.
 func (b *Backend) reportPreemptions(t *Ticket) {
 	if r := t.latestRow; r != nil && r.Preemptions > t.reportedPreemptions {
 		b.listener.countPreemptions(r, r.Preemptions-t.reportedPreemptions)

@@ -41,8 +41,7 @@ const defaultMaxTokens = 16
 // maxChoices bounds the work of one request. vLLM allows more (16,384 per prompt).
 const maxChoices = 1024
 
-// expandChoices expands c into one call for each choice of each prompt, in prompt order. Chats generate until the model
-// stops unless max_tokens is given.
+// expandChoices copies c into one call for each choice of each prompt, in prompt order, and plans their outputs.
 func (s *Server) expandChoices(
 	c *call, prompts [][]uint32, params *samplingParams, plugin *pluginArgs, isChat bool,
 ) ([]*call, *apiError) {
@@ -92,7 +91,8 @@ func (s *Server) expandChoices(
 	return calls, nil
 }
 
-// planOutput sets the output tokens and finish reason of c.
+// planOutput sets the output tokens and finish reason of c. Without max_tokens, a chat generates until the simulated
+// model stops, and other requests get defaultMaxTokens.
 func (s *Server) planOutput(c *call, params *samplingParams, plugin *pluginArgs, isChat bool) *apiError {
 	contextLeft := s.options.ContextTokens - len(c.prompt)
 	numTokens, finishReason := defaultMaxTokens, "length"
@@ -118,15 +118,15 @@ func (s *Server) planOutput(c *call, params *samplingParams, plugin *pluginArgs,
 	case forced != nil:
 		c.output, c.finishReason = forced, "length"
 	default:
-		c.output, c.finishReason = syntheticOutput(
-			c.prompt, numTokens, s.outputVocab, s.options.Seed+uint64(c.sampleIndex)), finishReason
+		c.output, c.finishReason =
+			syntheticOutput(c.prompt, numTokens, s.outputVocab, s.options.Seed+uint64(c.sampleIndex)), finishReason
 		s.applyStops(c, params)
 	}
 	return nil
 }
 
-// dropLargeLimit ignores a max_tokens above the configured output length. The newer APIs expect a
-// limit in every request, and agents send the largest one allowed.
+// dropLargeLimit ignores a max_tokens above the configured output length, unless the request forces its output. The
+// Responses and Messages APIs expect a limit in every request, and agents send the largest one allowed.
 func (s *Server) dropLargeLimit(params *samplingParams) {
 	if params.MaxTokens != nil && int(*params.MaxTokens) > s.options.OutputTokens && params.Xargs.Tokens == nil {
 		params.MaxTokens = nil
@@ -161,8 +161,8 @@ const (
 // classHeader names the traffic class of a request.
 const classHeader = "X-Request-Class"
 
-// initCall validates the envelope and sets the id, session and priority of c. params enables the extra
-// checks of vLLM's OpenAI-compatible endpoints, and is nil for other endpoints.
+// initCall validates the envelope and sets the id, session, priority, class and creation time of c. A non-nil params
+// enables the extra checks of vLLM's OpenAI-compatible endpoints. Only the generate API passes nil.
 func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *samplingParams) *apiError {
 	maxModelLen := s.options.ContextTokens
 	switch {
@@ -198,7 +198,6 @@ func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *sam
 	return nil
 }
 
-// toOffer converts c for the simulator.
 func (c *call) toOffer() *simulate.Offer {
 	return &simulate.Offer{
 		Images:      int32(len(c.images)),

@@ -8,7 +8,7 @@ import (
 // simClock maps the wall clock to the time of the simulation, in ms.
 type simClock struct {
 	startTime time.Time
-	speed     float64 // ratio of simulated to wall time; 0: never wait
+	speed     float64 // ratio of simulated to wall time; 0 means never to wait
 }
 
 // nowMs returns the current simulated time, but at least atMs.

@@ -61,7 +61,6 @@ type promptInput struct {
 	ids  tokenIDs
 }
 
-// encodePrompts tokenizes all prompts.
 func (s *Server) encodePrompts(prompts promptList, addSpecial *lenientBool) (encoded [][]uint32, apiErr *apiError) {
 	if len(prompts) == 0 {
 		return nil, badRequest("prompt", "prompt is required")
@@ -76,7 +75,8 @@ func (s *Server) encodePrompts(prompts promptList, addSpecial *lenientBool) (enc
 	return encoded, nil
 }
 
-// encodePrompt tokenizes a prompt. special is add_special_tokens, which defaults to true.
+// encodePrompt tokenizes a text prompt, or checks a prompt of ids. addSpecial is the request's add_special_tokens,
+// which defaults to true.
 func (s *Server) encodePrompt(p *promptInput, addSpecial *lenientBool) ([]uint32, *apiError) {
 	if p.text == nil {
 		return s.checkIDs(p.ids)

@@ -74,16 +74,13 @@ func toConversation(c *translate.Chat, err error) (*conversation, *apiError) {
 	return &conversation{Messages: c.Messages, Tools: c.Tools, Arguments: c.Arguments}, nil
 }
 
-// probeSystemFirst lazily probes whether the chat template requires system messages to come first, as
-// vLLM does.
+// probeSystemFirst returns a function that reports whether the chat template requires system messages to come first.
+// Like vLLM, it finds out by rendering a test conversation, which it does on the first call.
 func probeSystemFirst(t Tokenizer) func() bool {
 	return sync.OnceValue(func() bool {
 		_, err := t.Chat(
 			[]byte(`[{"role":"system","content":"t"},{"role":"user","content":"t"},{"role":"system","content":"t"},{"role":"user","content":"t"}]`),
-			nil,
-			nil,
-			false,
-		)
+			nil, nil, false)
 		return err != nil
 	})
 }

@@ -52,11 +52,10 @@ func (s *Server) forcedNatively(params *samplingParams, promptTokens int) ([]uin
 		return nil, badRequest("trace_decode_token_ids", "trace_decode_token_ids must not be empty")
 	case badIndex >= 0:
 		return nil, badRequest("trace_decode_token_ids",
-			"trace_decode_token_ids contains token id %d, which is out of vocabulary",
-			ids[badIndex])
+			"trace_decode_token_ids contains token id %d, which is out of vocabulary", ids[badIndex])
 	case params.numChoices() > 1:
-		return nil, badRequest("trace_decode_token_ids", "trace replay does not go together with n, which is %d",
-			*params.N)
+		return nil, badRequest("trace_decode_token_ids",
+			"trace replay does not go together with n, which is %d", *params.N)
 	case isSet(params.Structured) || len(params.BadWords) > 0:
 		return nil, badRequest("trace_decode_token_ids",
 			"trace replay does not go together with structured_outputs or bad_words")
@@ -69,7 +68,6 @@ func (s *Server) forcedNatively(params *samplingParams, promptTokens int) ([]uin
 	return toUint32s(ids[:n]), nil
 }
 
-// outOfVocabulary reports whether an id is outside the vocabulary.
 func (s *Server) outOfVocabulary(id int64) bool { return id < 0 || id >= int64(s.options.Vocabulary) }
 
 // isSet reports whether a JSON field is present and neither null nor false.
@@ -77,7 +75,7 @@ func isSet(raw []byte) bool {
 	return len(raw) > 0 && string(raw) != "null" && string(raw) != "false"
 }
 
-// toUint32s converts validated ids to uint32.
+// toUint32s requires ids that have been checked against the vocabulary.
 func toUint32s(ids tokenIDs) []uint32 {
 	out := make([]uint32, len(ids))
 	for i, id := range ids {

@@ -31,11 +31,10 @@ func (s *Server) parseGenerate(c *call, r *http.Request, body []byte) ([]*call, 
 	var calls []*call
 	prompt, apiErr := s.checkIDs(req.TokenIDs)
 	if apiErr == nil {
-		calls, apiErr = s.expandChoices(
-			c, [][]uint32{prompt}, req.Sampling, &req.Sampling.ExtraArgs, false)
+		calls, apiErr = s.expandChoices(c, [][]uint32{prompt}, req.Sampling, &req.Sampling.ExtraArgs, false)
 	}
 	if apiErr != nil {
-		return nil, nil, apiErr.asStreamEvent() // in vLLM only the engine validates these
+		return nil, nil, apiErr.asStreamEvent() // vLLM detects these errors only in the engine
 	}
 	return calls, generateFormat{model: s.options.Model}, nil
 }

@@ -21,18 +21,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 )
 
-// promptImage is an image of a request. Equal images get equal tokens, so the prefix cache tells them apart as it does
-// on a real server.
+// promptImage is an image of a request. Its tokens are derived from its digest, so the prefix cache matches equal
+// images and tells different ones apart, as on a real server.
 type promptImage struct {
 	digest    uint64
 	numTokens int
 }
 
-// placeholder is the text that stands for the image in the chat template.
+// placeholder returns the text that replaces the image while the chat template is rendered.
 func (img promptImage) placeholder() string { return fmt.Sprintf("<image%016x>", img.digest) }
 
-// imageParts returns the images in a list of messages of the chat, Responses or Messages API. depth counts the levels
-// of lists: messages, their parts, and the parts of a tool's result.
+// imageParts returns the images in a list of messages of the chat, Responses or Messages API. depth limits how many
+// nested lists are searched: 3 covers the messages, their parts, and the parts of a tool's result.
 func imageParts(list gjson.Result, depth int) (parts []gjson.Result) {
 	if depth == 0 || !list.IsArray() {
 		return nil
@@ -49,11 +49,10 @@ func imageParts(list gjson.Result, depth int) (parts []gjson.Result) {
 	return parts
 }
 
-// parseWithImages is [parseBody] with a placeholder for each image among the messages in a field. It fetches no URL.
+// parseWithImages is like [parseBody], but first replaces each image with a placeholder, and returns the images. field
+// names the body's list of messages. Images must be inline, because no URL is fetched.
 func (s *Server) parseWithImages(body []byte, field string, into any) (images []promptImage, _ *apiError) {
-	if s.options.ImageTokens == nil ||
-		!bytes.Contains(body, []byte("image")) ||
-		!json.Valid(body) {
+	if s.options.ImageTokens == nil || !bytes.Contains(body, []byte("image")) || !json.Valid(body) {
 		return nil, parseBody(body, into)
 	}
 
@@ -61,15 +60,10 @@ func (s *Server) parseWithImages(body []byte, field string, into any) (images []
 	copiedBytes := 0
 	for _, part := range imageParts(gjson.GetBytes(body, field), 3) {
 		// OpenAI's APIs put the image into a data URL, and Anthropic's into source.data.
-		_, data, _ := strings.Cut(
-			cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str),
-			";base64,",
-		)
+		_, data, _ := strings.Cut(cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str), ";base64,")
 		data = cmp.Or(data, part.Get("source.data").Str)
 		header, _, err := image.DecodeConfig(base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
-		if err != nil ||
-			min(header.Width, header.Height) < 1 ||
-			max(header.Width, header.Height) > imagesize.MaxSide {
+		if err != nil || min(header.Width, header.Height) < 1 || max(header.Width, header.Height) > imagesize.MaxSide {
 			return nil, badRequest(field,
 				"Image %d of %s must be a PNG, JPEG or GIF in base64, with sides of at most %s pixels.",
 				len(images)+1, field, human.Count(imagesize.MaxSide))
@@ -107,8 +101,7 @@ func (s *Server) expandImages(prompt []uint32, images []promptImage) (ids []uint
 		offset := bytes.Index(text[searchedBytes:], []byte(img.placeholder()))
 		if offset < 0 {
 			return nil, badRequest("messages",
-				"Image %d has no place in the chat template. Put images into the user's messages.",
-				i+1)
+				"Image %d has no place in the chat template. Put images into the user's messages.", i+1)
 		}
 
 		// The image replaces every token that overlaps its placeholder.
@@ -121,11 +114,11 @@ func (s *Server) expandImages(prompt []uint32, images []promptImage) (ids []uint
 	return append(ids, prompt[copiedTokens:]...), nil
 }
 
-// imageTokens counts the tokens of the prompt that stand for images.
+// imageTokens returns how many of the prompt's tokens belong to images.
 func (c *call) imageTokens() int32 {
 	tokens := 0
 	for _, img := range c.images {
 		tokens += img.numTokens
 	}
-	return int32(min(tokens, len(c.prompt))) // it may be truncated
+	return int32(min(tokens, len(c.prompt))) // the prompt may have been truncated
 }

@@ -23,14 +23,13 @@ type blockRegistry struct {
 
 type blockHasher func(dst []uint64, seq *token.Seq, size int) []uint64
 
-// registeredBlock holds the tokens of a block and a reference count.
 type registeredBlock struct {
 	ids      []uint32
 	salt     cacheSalt
 	refCount int
 }
 
-// cachedBlockID identifies a cached block by instance and prefix key.
+// cachedBlockID identifies a block in the cache of one rank. publisher is the rank's index in [KVEvents.publishers].
 type cachedBlockID struct {
 	publisher int
 	key       token.Key
@@ -52,9 +51,7 @@ func newBlockRegistry(size int) *blockRegistry {
 func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
 	b.hashers = nil
 	for i, in := range instances {
-		if i == 0 ||
-			in.Pool() != instances[i-1].Pool() ||
-			in.Bucket() != instances[i-1].Bucket() {
+		if i == 0 || in.Pool() != instances[i-1].Pool() || in.Bucket() != instances[i-1].Bucket() {
 			b.hashers = append(b.hashers, in.Words)
 		}
 	}
@@ -63,9 +60,7 @@ func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
 // registerCall registers the blocks of a call. unregister releases them; cached blocks stay registered.
 func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 	ids := slices.Concat(c.prompt, c.output)
-	seq, hashesByPool :=
-		token.IDs(saltedIDs(ids, c.CacheSalt)),
-		make([][]uint64, len(b.hashers))
+	seq, hashesByPool := token.IDs(saltedIDs(ids, c.CacheSalt)), make([][]uint64, len(b.hashers))
 	for i, hasher := range b.hashers {
 		hashesByPool[i] = hasher(nil, seq, b.blockSize)
 	}
@@ -93,7 +88,7 @@ func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 	}
 }
 
-// release drops one reference to a block.
+// release drops one reference to a block, and forgets the block after the last one. The caller must hold b.mu.
 func (b *blockRegistry) release(hash uint64) {
 	if block := b.blocksByHash[hash]; block != nil {
 		block.refCount--
@@ -175,7 +170,8 @@ func (b *blockRegistry) convertEvent(publisher int, event *engine.BlockEvent) an
 	return stored
 }
 
-// markCached records that an instance caches a block, and returns the block if it is registered.
+// markCached records that a rank caches a block, and returns the block. It does nothing and returns nil if the block is
+// not registered. The caller must hold b.mu.
 func (b *blockRegistry) markCached(id cachedBlockID, hash uint64) *registeredBlock {
 	block := b.blocksByHash[hash]
 	if block != nil && !b.isCached[id] {
@@ -193,8 +189,8 @@ func (b *blockRegistry) markEvicted(id cachedBlockID, hash uint64) {
 	}
 }
 
-// prefixKeys chains the engine's block hashes into prefix keys. With explicit token ids, these hashes are local to
-// their blocks (see [token.Seq.Words]).
+// prefixKeys chains the engine's block hashes into keys that identify whole prefixes. With explicit token ids, a
+// block's hash does not cover the blocks before it (see [token.Seq.Words]).
 func prefixKeys(blockHashes []uint64) []token.Key {
 	keys := make([]token.Key, len(blockHashes))
 	for i, hash := range blockHashes {

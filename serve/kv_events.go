@@ -42,7 +42,6 @@ type kvPublisher struct {
 	backlog      *replayBacklog // nil if event replay is off
 }
 
-// kvMessage is a payload with its sequence number.
 type kvMessage struct {
 	sequence uint64
 	payload  []byte
@@ -71,8 +70,7 @@ func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, b
 		for range n {
 			pub := &kvPublisher{subscribers: map[*subscriber]bool{}}
 			pub.topic = []byte(strings.ReplaceAll(topic, InstanceInTopic, strconv.Itoa(i)))
-			pub.addr, err = listenZMQ(ctx, listenAddress(host, port, len(k.publishers)),
-				zmq4.Pub, pub.serveSubscriber)
+			pub.addr, err = listenZMQ(ctx, listenAddress(host, port, len(k.publishers)), zmq4.Pub, pub.serveSubscriber)
 			if err != nil {
 				return nil, fmt.Errorf("instance %d: %w", i, err)
 			}
@@ -82,7 +80,7 @@ func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, b
 	return k, nil
 }
 
-// parseEndpoint parses an endpoint such as tcp://127.0.0.1:5557.
+// parseEndpoint splits an endpoint such as tcp://127.0.0.1:5557. The host * becomes "", which means all interfaces.
 func parseEndpoint(endpoint string) (host string, port int, err error) {
 	rest, isTCP := strings.CutPrefix(endpoint, "tcp://")
 	host, portText, err := net.SplitHostPort(rest)

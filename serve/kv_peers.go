@@ -53,7 +53,7 @@ const (
 type subscriber struct {
 	queue            chan kvMessage
 	queuedBytes      atomic.Int64
-	numSubscriptions atomic.Int64 // those that match the topic
+	numSubscriptions atomic.Int64 // the peer's subscriptions that match the topic
 }
 
 // publish queues a message for every subscriber that has room for it.
@@ -99,10 +99,8 @@ func (p *kvPublisher) serveSubscriber(peer *zmq4.Conn) {
 
 	// A subscription that matches the topic adds 1 to the count, and its cancellation subtracts 1.
 	for m, err := peer.RecvMsg(); err == nil; m, err = peer.RecvMsg() {
-		if frame := m.Bytes(); m.Type == zmq4.UsrMsg &&
-			len(frame) > 0 &&
-			frame[0] <= 1 &&
-			bytes.HasPrefix(p.topic, frame[1:]) {
+		if frame := m.Bytes(); m.Type == zmq4.UsrMsg && len(frame) > 0 &&
+			frame[0] <= 1 && bytes.HasPrefix(p.topic, frame[1:]) {
 			sub.numSubscriptions.Store(max(0, sub.numSubscriptions.Load()+2*int64(frame[0])-1))
 		}
 	}

@@ -67,7 +67,8 @@ func (k *KVEvents) ReplayAddresses() []net.Addr { return k.replayAddrs }
 // serveReplay handles a peer's replay requests until it disconnects.
 func (p *kvPublisher) serveReplay(peer *zmq4.Conn) {
 	reply := func(topic []byte, msg kvMessage) {
-		_ = peer.SendMsg(zmq4.NewMsgFrom(append([][]byte{nil}, msg.frames(topic)...)...)) // the next read fails too
+		// If sending fails, the next read fails too and ends the loop.
+		_ = peer.SendMsg(zmq4.NewMsgFrom(append([][]byte{nil}, msg.frames(topic)...)...))
 	}
 
 	for m, err := peer.RecvMsg(); err == nil; m, err = peer.RecvMsg() {

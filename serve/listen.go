@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/simulate"
 )
 
-// Listen runs the backend and serves HTTP on l. Cancelling closing starts a graceful shutdown that
-// drains open requests. Cancelling now as well aborts them.
+// Listen runs the backend and serves HTTP on l. Cancelling shutdownCtx starts a graceful shutdown that drains the open
+// requests. Cancelling abortCtx as well aborts those requests.
 func Listen(l net.Listener, s *Server, b *Backend, shutdownCtx, abortCtx context.Context) (simulate.End, error) {
 	running, halt := context.WithCancel(context.Background())
 	defer halt()
@@ -28,7 +28,7 @@ func Listen(l net.Listener, s *Server, b *Backend, shutdownCtx, abortCtx context
 	select {
 	case serveErr = <-served:
 	case <-shutdownCtx.Done():
-		web.Shutdown(abortCtx) // if now is cancelled, halt ends the open requests
+		web.Shutdown(abortCtx) // if abortCtx is cancelled, halt ends the open requests
 	case <-b.stopped:
 	}
 

@@ -10,7 +10,7 @@ import (
 )
 
 // tokenDistribution holds the log probabilities of synthetic output. Tokens are drawn independently from
-// a word list, so a token's probability is its frequency in that list.
+// [Tokenizer.Words], so a token's probability is its frequency in that list.
 type tokenDistribution struct {
 	logprobByID map[uint32]float64 // natural logarithm
 	rankedIDs   []uint32           // ids by descending probability, then by id
@@ -27,7 +27,8 @@ func newDistribution(outputVocab []uint32) *tokenDistribution {
 
 	dist := &tokenDistribution{logprobByID: make(map[uint32]float64, len(countByID))}
 	for id, n := range countByID {
-		dist.logprobByID[id] = math.Round(math.Log(float64(n)/float64(len(outputVocab)))*1e6) / 1e6 // rounded to be identical on all machines
+		// Rounding makes the value identical on all machines.
+		dist.logprobByID[id] = math.Round(math.Log(float64(n)/float64(len(outputVocab)))*1e6) / 1e6
 		dist.rankedIDs = append(dist.rankedIDs, id)
 	}
 	slices.SortFunc(dist.rankedIDs, func(a, b uint32) int {
@@ -36,7 +37,6 @@ func newDistribution(outputVocab []uint32) *tokenDistribution {
 	return dist
 }
 
-// logprob returns the log probability of a token.
 func (d *tokenDistribution) logprob(id uint32) float64 {
 	if p, ok := d.logprobByID[id]; ok {
 		return p
@@ -44,7 +44,8 @@ func (d *tokenDistribution) logprob(id uint32) float64 {
 	return minLogprob
 }
 
-// rank returns the number of tokens that are at least as likely as id, which is vLLM's definition.
+// rank returns the number of tokens that are at least as likely as id, which is vLLM's definition. A token that is
+// never sampled ranks last.
 func (d *tokenDistribution) rank(id uint32, vocabSize int) int {
 	p, ok := d.logprobByID[id]
 	if !ok {
@@ -85,8 +86,7 @@ func (s *Server) parseLogprobs(params *samplingParams, isChat bool) (*logprobWri
 		switch {
 		case isSet(params.Logprobs) && string(params.Logprobs) != "true":
 			return nil, badRequest("logprobs",
-				"logprobs must be true or false, but is %s. Put a count into top_logprobs.",
-				params.Logprobs)
+				"logprobs must be true or false, but is %s. Put a count into top_logprobs.", params.Logprobs)
 		case !isSet(params.Logprobs) && isSet(params.TopLogprobs) && string(params.TopLogprobs) != "0":
 			return nil, badRequest("top_logprobs", "when using `top_logprobs`, `logprobs` must be set to true.")
 		case !isSet(params.Logprobs):
@@ -220,11 +220,7 @@ func (w *logprobWriter) forGenerate(ids []uint32) *generateLogprobs {
 	}
 
 	ranked := func(id uint32) rankedLogprob {
-		return rankedLogprob{
-			id,
-			w.distribution.logprob(id),
-			w.distribution.rank(id, w.server.options.Vocabulary),
-		}
+		return rankedLogprob{id, w.distribution.logprob(id), w.distribution.rank(id, w.server.options.Vocabulary)}
 	}
 
 	l := &generateLogprobs{Content: []generateLogprob{}}

@@ -128,8 +128,8 @@ func (e messageEvent) eventName() string { return e.Type }
 // anthropicErrors is the [errorFormat] of Anthropic's API.
 type anthropicErrors struct{}
 
-// messageError is an error response, or the final event of a failed stream. vLLM gives less
-// detail for some failures and omits the envelope for others.
+// messageError is an error response, or the final event of a failed stream. A real vLLM server differs: it gives less
+// detail for some failures, and omits this wrapper for others.
 type messageError struct {
 	Type  string    `json:"type"`
 	Error *apiError `json:"error"`
@@ -204,7 +204,6 @@ func (f *messagesFormat) fullResponse(calls []*call, pieces []outputPiece, state
 	return m
 }
 
-// messageEndOf returns the stop reason of c.
 func messageEndOf(c *call) messageEnd {
 	if c.finishReason == "length" {
 		return messageEnd{Reason: new("max_tokens")}

@@ -23,7 +23,6 @@ type metricsExporter struct {
 	running, waiting, waitingByReason, kvUsage *prometheus.Desc
 }
 
-// instanceKey identifies an instance.
 type instanceKey struct {
 	bucket, instance int32
 	pool             metrics.Pool
@@ -85,9 +84,8 @@ func newMetricsExporter(b *Backend, o *Options) *metricsExporter {
 		engines:  map[instanceKey]*engineMetrics{},
 	}
 	gauge := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("vllm:"+name, help, append([]string{"engine"}, labels...), prometheus.Labels{
-			"model_name": o.Model,
-		})
+		return prometheus.NewDesc("vllm:"+name, help, append([]string{"engine"}, labels...),
+			prometheus.Labels{"model_name": o.Model})
 	}
 
 	m.running = gauge("num_requests_running", "Number of requests in model execution batches.")
@@ -144,8 +142,7 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 	}
 	byTier := func(source string) prometheus.Counter {
 		return labelled("prompt_tokens_cached_by_source_total",
-			"Number of cached prompt tokens by the tier that had them.",
-			"source", source)
+			"Number of cached prompt tokens by the tier that had them.", "source", source)
 	}
 
 	tokenBuckets := countBuckets(options.ContextTokens)
@@ -169,43 +166,38 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		peerTokens:      byTier("p2p"),
 		successByReason: map[string]prometheus.Counter{},
 
-		ttft: histogram("time_to_first_token_seconds", "Histogram of time to first token in seconds.",
-			ttftBuckets),
+		ttft: histogram("time_to_first_token_seconds",
+			"Histogram of time to first token in seconds.", ttftBuckets),
 		tpot: histogram("request_time_per_output_token_seconds",
-			"Histogram of time per output token per request in seconds.",
-			tpotBuckets),
-		itl: histogram("inter_token_latency_seconds", "Histogram of inter-token latency in seconds.",
-			tpotBuckets),
-		e2e: histogram("e2e_request_latency_seconds", "Histogram of e2e request latency in seconds.",
-			latencyBuckets),
+			"Histogram of time per output token per request in seconds.", tpotBuckets),
+		itl: histogram("inter_token_latency_seconds",
+			"Histogram of inter-token latency in seconds.", tpotBuckets),
+		e2e: histogram("e2e_request_latency_seconds",
+			"Histogram of e2e request latency in seconds.", latencyBuckets),
 		queue: histogram("request_queue_time_seconds",
-			"Histogram of time spent in WAITING phase for request.",
-			latencyBuckets),
+			"Histogram of time spent in WAITING phase for request.", latencyBuckets),
 		prefill: histogram("request_prefill_time_seconds",
-			"Histogram of time spent in PREFILL phase for request.",
-			latencyBuckets),
+			"Histogram of time spent in PREFILL phase for request.", latencyBuckets),
 		decode: histogram("request_decode_time_seconds",
-			"Histogram of time spent in DECODE phase for request.",
-			latencyBuckets),
+			"Histogram of time spent in DECODE phase for request.", latencyBuckets),
 		inference: histogram("request_inference_time_seconds",
-			"Histogram of time spent in RUNNING phase for request.",
-			latencyBuckets),
-		promptLength: histogram("request_prompt_tokens", "Number of prefill tokens processed.", tokenBuckets),
-		outputLength: histogram("request_generation_tokens", "Number of generation tokens processed.", tokenBuckets),
+			"Histogram of time spent in RUNNING phase for request.", latencyBuckets),
+		promptLength: histogram("request_prompt_tokens",
+			"Number of prefill tokens processed.", tokenBuckets),
+		outputLength: histogram("request_generation_tokens",
+			"Number of generation tokens processed.", tokenBuckets),
 		uncachedLength: histogram("request_prefill_kv_computed_tokens",
-			"Histogram of new KV tokens computed during prefill.",
-			tokenBuckets),
+			"Histogram of new KV tokens computed during prefill.", tokenBuckets),
 		timesPreempted: histogram("request_num_preemptions",
-			"Histogram of the number of times a request was preempted.",
-			preemptionBuckets),
-		tokensPerPass: histogram("iteration_tokens_total", "Histogram of number of tokens per engine_step.",
-			passBuckets),
+			"Histogram of the number of times a request was preempted.", preemptionBuckets),
+		tokensPerPass: histogram("iteration_tokens_total",
+			"Histogram of number of tokens per engine_step.", passBuckets),
 		tokensByPassEnd:  map[float64]int{},
 		blockTokens:      float64(options.BlockSize),
 		hasExternalCache: options.Tiered,
 	}
 
-	if options.Speculates { // vLLM has these only then
+	if options.Speculates { // vLLM has these counters only with speculative decoding
 		engine.drafts = counter("spec_decode_num_drafts_total", "Number of spec decoding drafts.")
 		engine.draftTokens = counter("spec_decode_num_draft_tokens_total", "Number of draft tokens.")
 		engine.acceptedTokens = counter("spec_decode_num_accepted_tokens_total", "Number of accepted tokens.")
@@ -251,8 +243,7 @@ func (m *metricsExporter) Describe(ch chan<- *prometheus.Desc) {
 func (m *metricsExporter) Collect(ch chan<- prometheus.Metric) {
 	var gauges []prometheus.Metric
 	m.backend.Look(func(in *cluster.Instance, nowMs float64) {
-		load, e := in.Load(nowMs),
-			m.metricsFor(instanceKey{in.Bucket(), in.ID(), in.Pool()})
+		load, e := in.Load(nowMs), m.metricsFor(instanceKey{in.Bucket(), in.ID(), in.Pool()})
 		add := func(desc *prometheus.Desc, value float64, labels ...string) {
 			labels = append([]string{e.label}, labels...)
 			gauges = append(gauges, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...))

@@ -44,13 +44,11 @@ func (m *metricsExporter) prefillMetrics(r *metrics.Row) *engineMetrics {
 	return m.metricsFor(instanceKey{r.Bucket, r.Handoff.PrefillInstance, metrics.PrefillPool})
 }
 
-// countPrompt counts the tokens of a prefilled prompt by source. Host and peer hits are whole blocks;
-// the remaining cached tokens are local hits.
+// countPrompt counts the tokens of a prefilled prompt by source. Host hits, which include the shared store's, and peer
+// hits are whole blocks. The remaining cached tokens are local hits.
 func (e *engineMetrics) countPrompt(r *metrics.Row) {
 	input, cached := float64(r.InputTokens), float64(r.CachedTokens)
-	host, peer :=
-		e.blockTokens*float64(r.Tiers.L1+r.Tiers.Storage),
-		e.blockTokens*float64(r.Tiers.Remote)
+	host, peer := e.blockTokens*float64(r.Tiers.L1+r.Tiers.Storage), e.blockTokens*float64(r.Tiers.Remote)
 	local := cached - host - peer
 
 	e.promptTokens.Add(input)

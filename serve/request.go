@@ -52,7 +52,7 @@ func jsonHandler(format errorFormat, answer func(body []byte) (any, *apiError)) 
 	}
 }
 
-// maxBodyBytes is the largest request, in bytes: a million ids take about 7 MB.
+// maxBodyBytes limits the size of a request. A million token ids take about 7 MB.
 const maxBodyBytes = 64 << 20
 
 // readBody reads a request body and checks its media type, size and encoding.
@@ -78,7 +78,7 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, *apiError) {
 	return text, nil
 }
 
-// parseBody decodes a request body.
+// parseBody decodes a JSON body, and converts decoding errors to API errors.
 func parseBody(body []byte, into any) *apiError {
 	var apiErr *apiError
 	var typeErr *json.UnmarshalTypeError

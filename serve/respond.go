@@ -14,25 +14,25 @@ type errorFormat interface {
 	streamError(apiErr *apiError) any
 }
 
-// responseFormat formats the responses of one endpoint. Its streaming methods return an event, a [eventSeries]
-// of events, or nil to send nothing.
+// responseFormat formats the responses of one endpoint. Its streaming methods return an event, an [eventSeries]
+// or nil to send nothing.
 type responseFormat interface {
 	errorFormat
-	// openStream is sent as soon as the stream starts.
+	// openStream returns what is sent as soon as the stream starts.
 	openStream(c *call) any
-	// beginChoice is sent for each choice just before the first token.
+	// beginChoice returns what is sent for each choice just before the response's first token.
 	beginChoice(c *call) any
-	// chunk carries new tokens of one choice. Its last chunk includes the finish reason.
+	// chunk formats new tokens of one choice. A choice's last chunk includes the finish reason.
 	chunk(c *call, piece *outputPiece) any
-	// finalUsage is sent after the last token.
+	// finalUsage returns what is sent after the last token, if the stream options include usage.
 	finalUsage(calls []*call, states []State) any
-	// endStream terminates the stream.
+	// endStream returns what ends a successful stream.
 	endStream() any
 	// fullResponse returns a non-streaming response.
 	fullResponse(calls []*call, pieces []outputPiece, states []State) any
 }
 
-// outputPiece is a run of output tokens.
+// outputPiece holds consecutive output tokens of one choice: a chunk of a stream, or the whole output.
 type outputPiece struct {
 	ids          []uint32
 	tokensSoFar  int // including this piece
@@ -121,7 +121,6 @@ func (s *Server) streamResponse(
 	stream.send(format.endStream())
 }
 
-// responseStream is the state of a streaming response.
 type responseStream struct {
 	*sseWriter
 	responseFormat
@@ -178,7 +177,7 @@ func (c *call) minChunkTokens(sentTokens int) int {
 	return int(*c.StreamInterval)
 }
 
-// newDetokenizer returns an incremental detokenizer for c.
+// newDetokenizer returns a detokenizer that cuts the text of c at its stop match, if it has one.
 func (s *Server) newDetokenizer(c *call) *detokenizer {
 	d := &detokenizer{tokenizer: s.options.Tokenizer, keepSpecial: c.keepSpecial, bytesLeft: -1}
 	if c.stopMatch != nil {

@@ -40,7 +40,6 @@ type responsesFormat struct {
 	logprobs     []chatLogprob
 }
 
-// numberEvents assigns sequence numbers to events.
 func (f *responsesFormat) numberEvents(events ...responseEvent) eventSeries {
 	var series eventSeries
 	for _, e := range events {
@@ -102,7 +101,7 @@ func (f *responsesFormat) fullResponse(calls []*call, pieces []outputPiece, stat
 	return f.finalResponse(calls, states)
 }
 
-// addPiece appends a piece and returns its log probabilities, which are never nil.
+// addPiece adds a piece to the accumulated output, and returns the piece's log probabilities, which are never nil.
 func (f *responsesFormat) addPiece(c *call, piece *outputPiece) []chatLogprob {
 	f.text.WriteString(piece.text)
 	l := c.logprobs.forChat(piece.ids)
@@ -148,7 +147,6 @@ func (f *responsesFormat) newResponse(c *call, status string) *responseObject {
 	}
 }
 
-// finalResponse returns the final response.
 func (f *responsesFormat) finalResponse(calls []*call, states []State) *responseObject {
 	c, text := calls[0], f.text.String()
 	r := f.newResponse(c, "completed")

@@ -89,7 +89,6 @@ type rawMessage struct {
 	Tokens  []uint32 `json:"tokens"`
 }
 
-// responseUsage counts tokens.
 type responseUsage struct {
 	Input         int           `json:"input_tokens"`
 	InputDetails  inputDetails  `json:"input_tokens_details"`

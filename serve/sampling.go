@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// samplingParams has the fields common to all requests: output limits, unsupported options, and values
-// whose range vLLM checks. Nothing is sampled.
+// samplingParams holds the generation settings that the APIs share: output limits, stop conditions, unsupported
+// options, and values whose range vLLM checks. Temperature and the like are validated, but do not affect the output.
 type samplingParams struct {
 	MaxTokens     *lenientInt     `json:"max_tokens"`
 	MinTokens     lenientInt      `json:"min_tokens"`
 	N             *lenientInt     `json:"n"`
 	Structured    json.RawMessage `json:"structured_outputs"`
 	BadWords      []string        `json:"bad_words"`
-	DecodeTokens  *tokenIDs       `json:"trace_decode_token_ids"` // generate API
+	DecodeTokens  *tokenIDs       `json:"trace_decode_token_ids"` // the output to force by vLLM's trace replay
 	ReturnIDs     lenientBool     `json:"return_token_ids"`
 	SkipSpecial   *lenientBool    `json:"skip_special_tokens"`
 	ExtraArgs     pluginArgs      `json:"extra_args"` // generate API
@@ -124,7 +124,7 @@ func (s *Server) validateSampling(params *samplingParams) *apiError {
 	return nil
 }
 
-// numChoices returns n, which defaults to 1.
+// numChoices returns the request's field n, which defaults to 1.
 func (p *samplingParams) numChoices() int {
 	if p.N == nil {
 		return 1

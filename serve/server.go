@@ -12,7 +12,7 @@ import (
 // Options configures a [Server].
 type Options struct {
 	Model     string    // served name
-	Tokenizer Tokenizer // nil: [Bytes]
+	Tokenizer Tokenizer // nil means [Bytes]
 	// Vocabulary is the number of token ids; 0 uses the tokenizer's.
 	Vocabulary int
 	// ContextTokens is the maximum length of prompt plus output.
@@ -23,17 +23,18 @@ type Options struct {
 	Version      string // name and version of this program
 	BlockSize    int    // tokens per KV block
 	Blocks       int    // KV blocks per instance
-	CacheTokens  int    // tokens that they hold; 0: Blocks × BlockSize
+	CacheTokens  int    // KV cache tokens per instance; 0 means Blocks × BlockSize
 	Caching      bool   // prefix caching is on
 	Tiered       bool   // instances have caches outside of their GPUs
 	Speculates   bool   // instances use speculative decoding
-	// Checkpoint is the Hugging Face id or the path of what is served under the name Model; "": Model.
+	// Checkpoint is the Hugging Face id or the path of the served model. If it is empty, Model is used.
 	Checkpoint string
-	// MemoryShare is vLLM's gpu_memory_utilization; 0: it is not reported.
+	// MemoryShare is vLLM's gpu_memory_utilization. If it is 0, /metrics omits it.
 	MemoryShare float64
-	// LargestPriorityFirst says that the simulated engine counts priorities as SGLang does, and not as vLLM.
+	// LargestPriorityFirst says that the simulated engine serves larger priority values first, as SGLang does. vLLM
+	// serves smaller values first.
 	LargestPriorityFirst bool
-	// ImageTokens returns the tokens of an image with these pixels. If it is nil, images are refused.
+	// ImageTokens returns the number of tokens for an image of a size in pixels. If it is nil, images are rejected.
 	ImageTokens func(width, height int) int
 	// Events, if set, receives the content of calls for publishing KV events.
 	Events *KVEvents
@@ -46,7 +47,7 @@ type Server struct {
 	backend      *Backend
 	options      Options
 	outputVocab  []uint32                  // the token ids of synthetic output
-	distribution func() *tokenDistribution // their probabilities
+	distribution func() *tokenDistribution // the probabilities of outputVocab, computed on first use
 	// needsSystemFirst reports whether the chat template requires system messages to come first.
 	needsSystemFirst func() bool
 	mux              *http.ServeMux

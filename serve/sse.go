@@ -18,10 +18,10 @@ type eventSeries []any
 // namedEvent is implemented by events that have an "event:" line.
 type namedEvent interface{ eventName() string }
 
-// doneEvent is the non-JSON [DONE] event that ends streams in OpenAI's older APIs.
+// doneEvent is the non-JSON [DONE] event that ends streams in the APIs that use [openAIFormat].
 type doneEvent struct{}
 
-// newSSEWriter begins a stream.
+// newSSEWriter sets the headers of an event stream, but does not yet send them.
 func newSSEWriter(w http.ResponseWriter) *sseWriter {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream; charset=utf-8")
@@ -57,7 +57,6 @@ func (s *sseWriter) write(v any) {
 	fmt.Fprintf(s.w, "data: %s\n\n", text)
 }
 
-// mustMarshal encodes a response or event as JSON.
 func mustMarshal(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -66,7 +65,7 @@ func mustMarshal(v any) []byte {
 	return text
 }
 
-// openAIFormat holds the [responseFormat] methods shared by OpenAI's older APIs and vLLM's generate API.
+// openAIFormat holds the [responseFormat] methods shared by the Completions, Chat Completions and generate APIs.
 type openAIFormat struct{}
 
 func (openAIFormat) errorBody(apiErr *apiError) any { return map[string]*apiError{"error": apiErr} }

@@ -27,7 +27,6 @@ func (s *stopStrings) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// stopMatch describes a matched stop condition.
 type stopMatch struct {
 	reason    any // stop string or token id
 	textBytes int // length of the text to return

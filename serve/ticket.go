@@ -16,7 +16,7 @@ type Ticket struct {
 	lastTokenMs         float64       // NaN before the first token; owned by Run
 	wake                chan struct{} // signals a change; shared by a client's tickets
 	latestRow           *metrics.Row  // nil until the first update; owned by Run
-	reportedPreemptions int32         // the number that the listener knows of
+	reportedPreemptions int32         // how many the listener has counted
 
 	mu    sync.Mutex
 	state State
@@ -98,7 +98,7 @@ func (t *Ticket) update(n *simulate.News) {
 	})
 }
 
-// markUnfinished marks the call as unfinished when the cluster stops.
+// markUnfinished ends a call that is still open when the cluster stops.
 func (t *Ticket) markUnfinished() {
 	t.changeState(func(s *State) { s.Status, s.Reason = metrics.Unfinished, metrics.Interrupted })
 }

@@ -12,7 +12,7 @@ import (
 type Tokenizer interface {
 	// Encode tokenizes text. If special is set, it adds special tokens such as BOS.
 	Encode(text string, special bool) ([]uint32, error)
-	// Chat renders and tokenizes a conversation; generate adds the generation prompt. messages,
+	// Chat renders and tokenizes a conversation; if generate is set, it adds the generation prompt. messages,
 	// tools and the template arguments are the request's JSON, or nil if absent.
 	Chat(messages, tools, arguments json.RawMessage, generate bool) ([]uint32, error)
 	// AppendPiece appends the bytes of a token to dst.
@@ -110,7 +110,7 @@ type detokenizer struct {
 	tokenizer    Tokenizer
 	keepSpecial  bool // include special tokens
 	pendingBytes []byte
-	bytesLeft    int // limits the remaining text; negative: unlimited
+	bytesLeft    int // limits the remaining text; negative means no limit
 }
 
 func (d *detokenizer) decodeNext(ids []uint32) string {
@@ -136,7 +136,7 @@ func (d *detokenizer) decodeNext(ids []uint32) string {
 	return d.applyLimit(text)
 }
 
-// applyLimit truncates text to the remaining bytes.
+// applyLimit truncates text to bytesLeft, and subtracts its length from that limit.
 func (d *detokenizer) applyLimit(text string) string {
 	if d.bytesLeft < 0 {
 		return text

@@ -2,11 +2,10 @@ package serve
 
 // truncationParams holds the request fields that truncate a prompt.
 type truncationParams struct {
-	Truncate *lenientInt `json:"truncate_prompt_tokens"` // -1: fit the context
+	Truncate *lenientInt `json:"truncate_prompt_tokens"` // tokens to keep; -1 means as many as fit the context
 	Side     string      `json:"truncation_side"`        // side to drop; "" means left
 }
 
-// truncatePrompt applies trunc to a prompt.
 func (s *Server) truncatePrompt(prompt []uint32, trunc *truncationParams) ([]uint32, *apiError) {
 	maxModelLen := s.options.ContextTokens
 	switch {

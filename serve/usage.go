@@ -2,7 +2,7 @@ package serve
 
 import "github.com/reprise-sim/reprise/internal/base/optional"
 
-// tokenUsage counts the tokens of a call.
+// tokenUsage is the usage field of a response or a chunk.
 type tokenUsage struct {
 	PromptTokens     int            `json:"prompt_tokens"`
 	TotalTokens      int            `json:"total_tokens"`

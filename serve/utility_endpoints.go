@@ -23,14 +23,8 @@ func (s *Server) handleModels(w http.ResponseWriter, _ *http.Request) {
 	o := &s.options
 	sendJSON(w, map[string]any{
 		"object": "list",
-		"data": []modelEntry{{
-			o.Model,
-			"model",
-			o.Now().Unix(),
-			"reprise",
-			cmp.Or(o.Checkpoint, o.Model),
-			o.ContextTokens,
-		}},
+		"data": []modelEntry{{o.Model, "model", o.Now().Unix(), "reprise",
+			cmp.Or(o.Checkpoint, o.Model), o.ContextTokens}},
 	})
 }
 

@@ -12,10 +12,11 @@ import (
 type Error struct {
 	Field string // key path within the section, such as "vllm.watermark"
 	Value any    // the actual value
-	Want  string // describes the valid values; "" if Cause does, as for an error inside a file
+	Want  string // describes the valid values; "" if Cause explains the error, as for one inside a file
 	Cause error  // the underlying error, or nil
 
-	// Wording is the message of an error of another kind than an invalid value, or of one with a remedy. It may be nil.
+	// Wording, if not nil, replaces the default message. It is for errors other than an invalid value, and for errors
+	// with a remedy.
 	Wording *usererr.Error
 }
 

@@ -11,7 +11,7 @@ const (
 	Off  Switch = "false"
 )
 
-// Is reports whether the switch is on. An automatic switch returns auto.
+// Is reports whether the switch is on. For [Auto], it returns its argument.
 func (s Switch) Is(auto bool) bool {
 	if s == Auto {
 		return auto

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Unit is the unit of a key that also takes a number with another unit of the same quantity.
+// Unit is the unit of a key whose value may also be written in other units, such as 2TB for a key in GiB.
 type Unit struct {
 	// Want describes the accepted values for a message.
 	Want string
@@ -18,11 +18,11 @@ type Unit struct {
 // amountPattern matches a number and an SI or IEC prefix. Case matters, since b is a bit and B a byte.
 const amountPattern = `^([0-9]+\.?[0-9]*|\.[0-9]+) ?([kKMGTP]i?)`
 
-// unitsBySuffix maps the suffix of a key to its unit.
 var unitsBySuffix = map[string]*Unit{
 	"gbps": {
-		Want: "gigabytes per second, or a bandwidth such as 25GB/s or 200Gbit/s", bytesPerUnit: 1e9,
-		Pattern: regexp.MustCompile(amountPattern + `(B|[bB]ytes?|b|bits?)(?:/s|ps)$`),
+		Want:         "gigabytes per second, or a bandwidth such as 25GB/s or 200Gbit/s",
+		bytesPerUnit: 1e9,
+		Pattern:      regexp.MustCompile(amountPattern + `(B|[bB]ytes?|b|bits?)(?:/s|ps)$`),
 	},
 	"cached": {Want: "a share such as 60% or 0.6", Pattern: regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+) ?()(%)$`)},
 	"hour": {

@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// callsAhead and maxCallsAhead limit a batch of calls placed in advance, per instance and in total.
+	// A batch of calls that are placed ahead of time has about callsAhead calls per instance, up to maxCallsAhead in
+	// total.
 	callsAhead    = 128
 	maxCallsAhead = 8192
 	// passesAhead is the target number of passes between two flushes of results.
 	passesAhead = 1 << 16
 	// samplesAhead limits the samples of one window, over all instances.
 	samplesAhead = 1 << 16
-	// shortRun is how long a run keeps to one goroutine by default. Several goroutines take a fifth more CPU time, and
+	// shortRun is how long a run uses only one goroutine by default. Several goroutines take a fifth more CPU time, and
 	// would not noticeably speed up a short run.
 	shortRun = 500 * time.Millisecond
 )
@@ -74,9 +75,7 @@ func (l *Loop) runAhead(ctx context.Context) (workload.Reason, error) {
 
 // workRemains reports whether a request runs, is in a front end, is still to arrive, or waits for the fleet.
 func (l *Loop) workRemains() bool {
-	if l.anyInstanceBusy() ||
-		l.aheadPlacer.InTransit() ||
-		!math.IsInf(l.Driver.Next(), 1) {
+	if l.anyInstanceBusy() || l.aheadPlacer.InTransit() || !math.IsInf(l.Driver.Next(), 1) {
 		return true
 	}
 	return l.fleet != nil && l.fleet.Pending()
@@ -88,9 +87,10 @@ func (a *aheadRunner) placeAll(ctx context.Context) error {
 	loop := a.loop
 	for ctx.Err() == nil {
 		fleetMs := loop.nextFleetMs()
-		numPlaced, err := loop.placeAhead(min(math.Nextafter(fleetMs, -1), loop.CapMs))               // strictly before fleetMs
-		fleetIsNext := numPlaced < loop.batchSize && fleetMs <= loop.CapMs && !math.IsInf(fleetMs, 1) // all calls before fleetMs are placed
+		numPlaced, err := loop.placeAhead(min(math.Nextafter(fleetMs, -1), loop.CapMs)) // strictly before fleetMs
 
+		// A batch that is not full means that all calls before fleetMs are placed.
+		fleetIsNext := numPlaced < loop.batchSize && fleetMs <= loop.CapMs && !math.IsInf(fleetMs, 1)
 		switch {
 		case err != nil:
 		case fleetIsNext:
@@ -152,7 +152,7 @@ func newAheadRunner(l *Loop) *aheadRunner {
 	return a
 }
 
-// advanceTo advances all instances to untilMs.
+// advanceTo advances all instances to untilMs, window by window.
 func (a *aheadRunner) advanceTo(untilMs float64) error {
 	for a.nowMs < untilMs {
 		if err := a.runWindow(min(a.nowMs+a.windowMs, untilMs)); err != nil {
@@ -162,7 +162,7 @@ func (a *aheadRunner) advanceTo(untilMs float64) error {
 	return nil
 }
 
-// runWindow advances all instances to untilMs at once.
+// runWindow advances all instances to untilMs as one window, adapts the window size, and flushes the results.
 func (a *aheadRunner) runWindow(untilMs float64) error {
 	loop := a.loop
 	err := loop.forEachInstance(func(i int, in *cluster.Instance) error {
@@ -272,7 +272,7 @@ func (l *Loop) anyInstanceBusy() bool {
 	return false
 }
 
-// sampleBuffer buffers the samples of instances that advance independently.
+// sampleBuffer holds the samples of instances that advance independently, until they can be reported in time order.
 type sampleBuffer struct {
 	intervalMs float64
 	byInstance [][]metrics.Sample
@@ -288,7 +288,7 @@ func newSampleBuffer(numInstances int, intervalMs float64) *sampleBuffer {
 }
 
 // takeDue takes the samples of instance i that are due before untilMs. It stops once the instance is idle, because the
-// run may end before the remaining samples. get takes those if they are needed.
+// run may end before the remaining samples. If they are needed after all, [sampleBuffer.get] takes them.
 func (s *sampleBuffer) takeDue(i int, in *cluster.Instance, untilMs float64) error {
 	for s.intervalMs > 0 && !in.Idle() && float64(s.numTaken[i])*s.intervalMs < untilMs {
 		if err := s.takeNext(i, in); err != nil {
@@ -298,7 +298,6 @@ func (s *sampleBuffer) takeDue(i int, in *cluster.Instance, untilMs float64) err
 	return nil
 }
 
-// takeNext takes the next sample of instance i.
 func (s *sampleBuffer) takeNext(i int, in *cluster.Instance) error {
 	sample, err := in.Sample(float64(s.numTaken[i]) * s.intervalMs)
 	s.byInstance[i] = append(s.byInstance[i], sample)
@@ -324,7 +323,8 @@ func (s *sampleBuffer) drop(n int) {
 	}
 }
 
-// restart continues at a sample index with numInstances instances, after the fleet may have changed. The buffers must be empty.
+// restart makes all instances continue at the index nextSample, after the fleet may have changed. The buffers must be
+// empty.
 func (s *sampleBuffer) restart(numInstances, nextSample int) {
 	if numInstances != len(s.byInstance) {
 		*s = *newSampleBuffer(numInstances, s.intervalMs)

@@ -22,10 +22,12 @@ func (l *Loop) runFleetTimers(t float64) error {
 	return l.fleet.Act(t)
 }
 
-// nextWithFleet returns the time of the next event, given eventMs, the next event of the driver and the service.
+// nextWithFleet returns the time of the next event, including the fleet's. eventMs is the next event of the driver and
+// the service.
 //
 // If the current instant is over, the fleet first removes the instances that have drained, or runs a scaling tick that
-// is due by untilMs. Either may change eventMs. The result again then tells the caller to recompute eventMs and call once more.
+// is due by untilMs. Either may change the service's next event. In that case nextWithFleet returns again = true, and
+// the caller must recompute eventMs and repeat the call.
 func (l *Loop) nextWithFleet(eventMs, untilMs float64) (next float64, again bool, err error) {
 	f := l.fleet
 	if f == nil || eventMs <= l.nowMs {
@@ -33,7 +35,7 @@ func (l *Loop) nextWithFleet(eventMs, untilMs float64) (next float64, again bool
 	}
 
 	prevVersion := f.Version()
-	if err := f.Reap(l.nowMs); err != nil || f.Version() != prevVersion { // the version grows with every change to an instance
+	if err := f.Reap(l.nowMs); err != nil || f.Version() != prevVersion { // an instance was removed
 		return eventMs, true, err
 	}
 
@@ -66,7 +68,8 @@ func (l *Loop) runScalingTick(t float64) error {
 	return nil
 }
 
-// endReason returns the end reason of a run that has no events left.
+// endReason returns why a run without further events has ended: NoInstance, or "" if all work is done. Requests that
+// are stuck for another cause are an error.
 func (l *Loop) endReason() (workload.Reason, error) {
 	if l.fleet != nil && l.fleet.Stranded() {
 		return NoInstance, l.takeSamples(l.nowMs)
@@ -90,8 +93,8 @@ func (l *Loop) nextFleetMs() float64 {
 	return min(l.fleet.NextMs(), l.fleet.TickMs())
 }
 
-// runFleetAt runs the fleet's events at atMs in a run that places calls in advance. All earlier calls must
-// have been placed. It returns false if the run ends before atMs.
+// runFleetAt runs the fleet's events at atMs in a run that places calls ahead of time. All earlier calls must have been
+// placed. It returns false if the run ends before atMs.
 func (a *aheadRunner) runFleetAt(atMs float64) (bool, error) {
 	loop := a.loop
 	fleetActs := loop.fleet.NextMs() <= atMs // otherwise only a tick is due, which need not move the clock
@@ -155,7 +158,7 @@ func (l *Loop) runFleetRounds(t float64) error {
 			}
 		}
 		if err := l.fleet.Reap(t); err != nil || l.fleet.NextMs() > t {
-			l.fleet.DropEnded() // a run that places calls in advance never calls Settle, which would report these ends
+			l.fleet.DropEnded() // runAhead never calls Settle, which would report these ends
 			return err
 		}
 	}

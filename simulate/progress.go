@@ -17,10 +17,9 @@ type progressTracker struct {
 	tokenMs          []float64             // scratch: the times of a call's new tokens
 }
 
-// trackedCall is a call whose tokens are counted.
 type trackedCall struct {
 	row                  int32
-	instance             *cluster.Instance // where it was last seen; nil: nowhere yet
+	instance             *cluster.Instance // where the call was last seen; nil: nowhere yet
 	numPasses, numTokens int               // the instance's completed passes and the call's tokens, at the last update
 }
 
@@ -77,7 +76,8 @@ func (l *Loop) reportProgress(nowMs float64) {
 			call.instance, call.numPasses = l.Service.Instances()[index], 0
 		}
 
-		if call.instance.Complete() == call.numPasses || row.Status != metrics.Open { // no pass has completed since the last update
+		// Skip a call that has ended, or whose instance has completed no pass since the last update.
+		if call.instance.Complete() == call.numPasses || row.Status != metrics.Open {
 			continue
 		}
 
@@ -87,8 +87,7 @@ func (l *Loop) reportProgress(nowMs float64) {
 			p.visitedInstances = append(p.visitedInstances, call.instance)
 		}
 
-		p.tokenMs = call.instance.TokenMs(
-			p.tokenMs[:0], call.row, p.openRuns[call.row], call.numTokens)
+		p.tokenMs = call.instance.TokenMs(p.tokenMs[:0], call.row, p.openRuns[call.row], call.numTokens)
 		call.numPasses = call.instance.Complete()
 		call.numTokens += len(p.tokenMs)
 		l.Driver.Progress(call.row, int32(call.numTokens), nowMs)

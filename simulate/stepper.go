@@ -18,14 +18,14 @@ import (
 type Offer struct {
 	Label     metrics.Label // Request must be unique
 	Prompt    *token.Seq    // its content must be known
-	Output    *token.Seq    // the tokens that it will generate
+	Output    *token.Seq    // the tokens that the request will generate
 	MaxTokens int32
 	Priority  int32
 	// StrictPriority and Class are for the queue of a router; see [routing.Request].
 	StrictPriority int32
 	Class          string
 	Tokenized      bool // the client sent the prompt as token ids
-	// Images counts the images of the prompt, and ImageTokens those of its tokens that stand for them.
+	// Images is the number of images in the prompt, and ImageTokens is the number of prompt tokens that they occupy.
 	Images, ImageTokens int32
 	NoPriority          bool // the client sent no priority
 }
@@ -35,7 +35,7 @@ type Offer struct {
 type News struct {
 	Row     int32
 	TokenMs []float64
-	State   *metrics.Row // the current row; its Status says whether it has ended
+	State   *metrics.Row // the current row; its Status says whether the offer has ended
 }
 
 // Stepper is the event loop with an external clock and external arrivals. To play an instant t,
@@ -191,7 +191,7 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 		Row: row, ID: o.Label.Request, InputTokens: inputTokens, Prompt: o.Prompt, Rank: -1,
 		Priority: o.Priority, StrictPriority: o.StrictPriority, Class: o.Class,
 		Session: cmp.Or(o.Label.Session, o.Label.Request),
-		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // sessions stand for tasks
+		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // a session is a task
 	}
 	l.engineRequest = engine.Request{
 		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output, Tokenized: o.Tokenized,
@@ -210,7 +210,7 @@ func (s *Stepper) Cancel(row int32) error {
 	}
 
 	s.openOffers = slices.Delete(s.openOffers, i, i+1)
-	if !s.loop.Ledger.IsOpen(row) { // it has failed in this instant
+	if !s.loop.Ledger.IsOpen(row) { // the request has failed in this instant
 		return nil
 	}
 	return s.withTime(s.loop.Service.Cancel(row, metrics.Cancelled, metrics.ClientCancelled, s.loop.nowMs))
@@ -277,8 +277,7 @@ func (s *Stepper) reportNews() error {
 			continue
 		}
 
-		s.tokenMs = instances[o.instanceIndex].TokenMs(
-			s.tokenMs[:0], o.row, s.openRuns[o.row], o.reportedTokens)
+		s.tokenMs = instances[o.instanceIndex].TokenMs(s.tokenMs[:0], o.row, s.openRuns[o.row], o.reportedTokens)
 		if len(s.tokenMs) > 0 {
 			o.reportedTokens += len(s.tokenMs)
 			s.onNews(News{Row: o.row, TokenMs: s.tokenMs, State: s.loop.Ledger.Row(o.row)})

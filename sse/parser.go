@@ -9,7 +9,7 @@ const MaxEvent = 1 << 28
 // Parser splits a stream into events. Lines end in LF, CR or CRLF, an empty line ends an event, and
 // data lines are joined with LF. The zero value is ready to use.
 type Parser struct {
-	limit          int // maximum event size; 0: MaxEvent
+	limit          int // maximum event size; 0 means MaxEvent
 	partialLine    []byte
 	name           []byte // the current event's name
 	data           []byte
@@ -98,7 +98,6 @@ func (p *Parser) Reset() {
 	}
 }
 
-// resetEvent begins the next event.
 func (p *Parser) resetEvent() {
 	p.name = p.name[:0]
 	p.data = p.data[:0]

@@ -14,8 +14,7 @@ type taskBuilder struct {
 	nextBlockID uint64
 }
 
-// buildTask builds the task for a plan. Calls are named <task>/<turn>; a task of several calls is a
-// session with its name.
+// buildTask names the calls of the task <id>/<turn>. If there are several, they form a session whose name is id.
 func (b *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 	task := &trace.Task{
 		ID:        id,
@@ -44,10 +43,7 @@ func (b *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 				DelayMs: turn.thinkMs,
 			}}
 			node.Extends = int32(i - 1)
-			node.Input, node.Keep = b.nextPrompt(
-				&task.Nodes[i-1],
-				turn.inputTokens+b.spec.imageTokens(),
-			)
+			node.Input, node.Keep = b.nextPrompt(&task.Nodes[i-1], turn.inputTokens+b.spec.imageTokens())
 		}
 		node.InputTokens = int32(node.Input.Len())
 
@@ -65,9 +61,8 @@ func (b *taskBuilder) buildTask(id string, plan *taskPlan) *trace.Task {
 	return task
 }
 
-// firstPrompt builds a task's first prompt: the system prefix, then input tokens whose leading blocks
-// are shared with the group. A partial last block is never shared, so later turns stay unique to
-// the task.
+// firstPrompt builds a task's first prompt: the system prefix, then inputTokens tokens whose leading blocks are shared
+// with the group, then the images. A partial last block is never shared, so later turns stay unique to the task.
 func (b *taskBuilder) firstPrompt(inputTokens int32, group uint64) *token.Seq {
 	blockSize := int32(b.spec.BlockSize)
 	systemTokens := int32(b.spec.SystemPrefixTokens)
@@ -92,7 +87,7 @@ func (s *Spec) groupBlocks(inputTokens int32) int32 {
 	return min(int32(math.Round(float64(numBlocks(inputTokens, blockSize))*s.SharedPrefixRatio)), inputTokens/blockSize)
 }
 
-// nextPrompt builds the prompt of a later turn by adding input tokens to the previous context. It
+// nextPrompt builds the prompt of a later turn by adding inputTokens tokens to the previous context. It
 // also returns how many context tokens it keeps.
 //
 // If outputs are not kept, every prompt is a plain list of block ids, and a partial block keeps its
@@ -103,10 +98,7 @@ func (b *taskBuilder) nextPrompt(prev *trace.Node, inputTokens int32) (prompt *t
 		keep = prev.InputTokens + prev.OutputTokens
 		context := prev.Input.Extend(int(prev.InputTokens), prev.Output)
 		ids := b.appendNewIDs(nil, numBlocks(inputTokens, blockSize))
-		return context.Extend(
-			int(keep),
-			token.Blocks(ids, int(blockSize), int(inputTokens), 0),
-		), keep
+		return context.Extend(int(keep), token.Blocks(ids, int(blockSize), int(inputTokens), 0)), keep
 	}
 
 	var ids []uint64
@@ -118,13 +110,10 @@ func (b *taskBuilder) nextPrompt(prev *trace.Node, inputTokens int32) (prompt *t
 
 	keep = prev.InputTokens - partialTokens
 	ids = b.appendNewIDs(ids, numBlocks(partialTokens+inputTokens, blockSize)-int32(len(ids)))
-	return prev.Input.Extend(
-		int(keep),
-		token.Blocks(ids, int(blockSize), int(partialTokens+inputTokens), 0),
-	), keep
+	return prev.Input.Extend(int(keep), token.Blocks(ids, int(blockSize), int(partialTokens+inputTokens), 0)), keep
 }
 
-// appendNewIDs appends n unused ids.
+// appendNewIDs appends n block ids that no other block of the trace has.
 func (b *taskBuilder) appendNewIDs(ids []uint64, n int32) []uint64 {
 	for range n {
 		ids = append(ids, b.nextBlockID)

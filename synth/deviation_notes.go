@@ -40,7 +40,8 @@ type clipTracker struct {
 	numClipped                 float64
 }
 
-// newClipTracker wraps a distribution whose samples a trace raises to at least minValue.
+// newClipTracker wraps d, and raises its bounds to at least minValue, because the trace uses no smaller value. key is
+// the name of the setting.
 func newClipTracker(
 	key string, d arrival.Distribution, settings *arrival.DistributionSettings, minValue float64,
 ) *clipTracker {
@@ -65,8 +66,8 @@ func (t *clipTracker) Draw(r *arrival.Rand) float64 {
 	return clipped
 }
 
-// clippingMoved reports whether a moment of the clipped samples lies on one side of both its configured value and its
-// value without bounds, by more than tolerance times the configured value.
+// clippingMoved reports whether clipping has moved a mean or a standard deviation. The clipped value must lie above
+// both the raw and the configured value, or below both, by more than tolerance times the configured value.
 func clippingMoved(clipped, raw, configured, tolerance float64) bool {
 	margin := float64(tolerance * configured)
 	return clipped > max(raw, configured)+margin || clipped < min(raw, configured)-margin
@@ -121,8 +122,8 @@ func (d *distributions) trackClipping(s *Spec) []*clipTracker {
 	return trackers
 }
 
-// deviationNotes lists how a trace differs from its spec. sharedFraction is the part of the first inputs that groups
-// share.
+// deviationNotes lists how a trace differs from its spec. sharedFraction is the fraction of the first turns' input
+// tokens that lie in group prefixes.
 func deviationNotes(s *Spec, trackers []*clipTracker, sharedFraction float64) (notes []string) {
 	for _, tracker := range trackers {
 		if note := tracker.note(); note != "" {
@@ -131,10 +132,9 @@ func deviationNotes(s *Spec, trackers []*clipTracker, sharedFraction float64) (n
 	}
 
 	if math.Abs(sharedFraction-s.SharedPrefixRatio) > sharingTolerance {
-		notes = append(notes,
-			fmt.Sprintf(
-				"groups share %s of the first inputs, not %s, because only whole blocks of %d tokens are shared",
-				human.Percent(sharedFraction), human.Percent(s.SharedPrefixRatio), s.BlockSize))
+		notes = append(notes, fmt.Sprintf(
+			"groups share %s of the first inputs, not %s, because only whole blocks of %d tokens are shared",
+			human.Percent(sharedFraction), human.Percent(s.SharedPrefixRatio), s.BlockSize))
 	}
 	return notes
 }

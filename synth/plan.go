@@ -17,7 +17,8 @@ type taskPlan struct {
 	turns     []turnPlan
 }
 
-// turnPlan holds one call's new input tokens, output tokens, preceding pause and total prompt length.
+// turnPlan describes one call. inputTokens counts its new input without images, and promptTokens its whole prompt.
+// thinkMs is the pause before the call.
 type turnPlan struct {
 	inputTokens, outputTokens int32
 	thinkMs                   float64
@@ -69,7 +70,6 @@ func (s *taskSampler) sampleTask(plan *taskPlan) {
 	}
 }
 
-// sampleNextTurn samples the turn that follows prev.
 func (s *taskSampler) sampleNextTurn(prev turnPlan) turnPlan {
 	t := turnPlan{
 		inputTokens:  arrival.Tokens(s.dists.turnInput.Draw(s.turnInputRand)),
@@ -89,7 +89,7 @@ const maxTurns = 1_000_000
 // maxTimeMs is the latest arrival that a float64 holds with µs precision.
 const maxTimeMs = (1 << 53) / 1000
 
-// validate rejects a plan that a trace or the memory cannot hold.
+// validate rejects a plan whose times or lengths exceed the limits of a trace, or that would need too much memory.
 func (p *taskPlan) validate(spec *Spec) error {
 	if p.releaseMs > maxTimeMs {
 		return usererr.New("it would arrive at %v ms, after the limit of %d ms", p.releaseMs, int64(maxTimeMs)).
@@ -104,28 +104,19 @@ func (p *taskPlan) validate(spec *Spec) error {
 	for i, turn := range p.turns {
 		inputTokens += int64(turn.inputTokens) + int64(spec.imageTokens())
 		if turn.thinkMs > maxTimeMs {
-			return usererr.Invalid(
-				fmt.Sprintf("the think time of turn %d", i),
-				turn.thinkMs,
-				fmt.Sprintf("at most %d ms", int64(maxTimeMs)),
-			)
+			return usererr.Invalid(fmt.Sprintf("the think time of turn %d", i), turn.thinkMs,
+				fmt.Sprintf("at most %d ms", int64(maxTimeMs)))
 		}
 		if totalTokens := turn.promptTokens + int64(turn.outputTokens); totalTokens > math.MaxInt32 {
-			return usererr.Invalid(
-				fmt.Sprintf("the prompt of turn %d with its output", i),
-				totalTokens,
-				"at most 2,147,483,647 tokens",
-			)
+			return usererr.Invalid(fmt.Sprintf("the prompt of turn %d with its output", i), totalTokens,
+				"at most 2,147,483,647 tokens")
 		}
 	}
 
 	if ids := inputTokens / int64(spec.BlockSize); ids > tasks.MaxBlockIDs {
 		return usererr.New(
 			"its %s input tokens need %s block ids with a block_size of %d, but a task may have at most %s",
-			human.Count(float64(inputTokens)),
-			human.Count(float64(ids)),
-			spec.BlockSize,
-			human.Count(tasks.MaxBlockIDs)).
+			human.Count(float64(inputTokens)), human.Count(float64(ids)), spec.BlockSize, human.Count(tasks.MaxBlockIDs)).
 			Remedy("Raise block_size, or lower system_prefix_tokens, input, turn_input or turns.")
 	}
 	return nil

@@ -86,12 +86,8 @@ type distributions struct {
 func (s Spec) buildDistributions() (distributions, error) {
 	var problems setting.Problems
 	problems.Check(s.Tasks >= 1 && s.Tasks <= math.MaxInt32, "tasks", s.Tasks, "from 1 to 2,147,483,647")
-	problems.Check(
-		s.BlockSize >= 1 && s.BlockSize <= maxBlockSize,
-		"block_size",
-		s.BlockSize,
-		"from 1 to "+human.Count(maxBlockSize),
-	)
+	problems.Check(s.BlockSize >= 1 && s.BlockSize <= maxBlockSize,
+		"block_size", s.BlockSize, "from 1 to "+human.Count(maxBlockSize))
 	s.checkPrefixes(&problems)
 
 	invalid.CheckRange(&problems, "images", s.Images, 0, imagesize.MaxImages)
@@ -128,24 +124,14 @@ func (s Spec) buildDistributions() (distributions, error) {
 
 // checkPrefixes validates the shared prefix settings.
 func (s Spec) checkPrefixes(problems *setting.Problems) {
-	problems.Check(s.SystemPrefixTokens >= 0 &&
-		s.SystemPrefixTokens <= math.MaxInt32 &&
-		s.SystemPrefixTokens%max(s.BlockSize, 1) == 0,
-		"system_prefix_tokens",
-		s.SystemPrefixTokens,
-		fmt.Sprintf("a multiple of block_size %d, below 2^31", s.BlockSize))
 	problems.Check(
-		s.PrefixGroups >= 0 && s.PrefixGroups <= maxGroups,
-		"prefix_groups",
-		s.PrefixGroups,
-		"from 0 to "+human.Count(maxGroups),
-	)
-	problems.Check(
-		s.SharedPrefixRatio >= 0 && s.SharedPrefixRatio <= 1,
-		"shared_prefix_ratio",
-		s.SharedPrefixRatio,
-		"a number from 0 to 1",
-	)
+		s.SystemPrefixTokens >= 0 && s.SystemPrefixTokens <= math.MaxInt32 &&
+			s.SystemPrefixTokens%max(s.BlockSize, 1) == 0,
+		"system_prefix_tokens", s.SystemPrefixTokens, fmt.Sprintf("a multiple of block_size %d, below 2^31", s.BlockSize))
+	problems.Check(s.PrefixGroups >= 0 && s.PrefixGroups <= maxGroups,
+		"prefix_groups", s.PrefixGroups, "from 0 to "+human.Count(maxGroups))
+	problems.Check(s.SharedPrefixRatio >= 0 && s.SharedPrefixRatio <= 1,
+		"shared_prefix_ratio", s.SharedPrefixRatio, "a number from 0 to 1")
 
 	if s.SharedPrefixRatio != 0 && s.PrefixGroups <= 0 {
 		problems.Add(neededByError("shared_prefix_ratio", "prefix_groups", s.PrefixGroups, 1))
@@ -155,7 +141,7 @@ func (s Spec) checkPrefixes(problems *setting.Problems) {
 	}
 }
 
-// neededByError returns the error for a field that must be above 0 because another is set.
+// neededByError returns the error for a field that must be above 0 because another setting is set.
 func neededByError(other usererr.Sibling, field string, value, example any) error {
 	message := usererr.Needs(other, usererr.Words("%s above 0", usererr.This)).
 		Remedy("Add %s, for example, or remove %s.", usererr.This.To(example), other)

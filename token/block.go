@@ -43,8 +43,8 @@ func (s *Seq) FirstKeys(dst []Key, blockSize, maxBlocks int) []Key {
 }
 
 // Words appends one content hash for each full block of s to dst. Given that all blocks before them are equal, two
-// blocks hold the same tokens if and only if their hashes are equal (up to 64-bit collisions). A block inside one trace
-// block takes that block's id as its hash.
+// blocks hold the same tokens if and only if their hashes are equal (up to 64-bit collisions). If the trace's ids are
+// global, a block inside one trace block takes that block's id as its hash.
 func (s *Seq) Words(dst []uint64, blockSize int) []uint64 {
 	return s.WordsWith(nil, dst, blockSize)
 }
@@ -67,8 +67,8 @@ func (s *Seq) WordsWith(scratch *Scratch, dst []uint64, blockSize int) []uint64 
 	return scratch.appendHashes(s, dst, blockSize, false)
 }
 
-// alignedBlockIDs returns the trace's block ids if each covers a whole number of blocks. This is the
-// common case and needs no splitting.
+// alignedBlockIDs returns the trace's block ids if they can serve as content hashes: s is a single leaf with global
+// ids, each of which covers a whole number of blocks. This is the common case and needs no splitting.
 func (s *Seq) alignedBlockIDs(blockSize int) (ids []uint64, blocksPerID int, ok bool) {
 	if s == nil ||
 		s.parent != nil ||
@@ -80,8 +80,8 @@ func (s *Seq) alignedBlockIDs(blockSize int) (ids []uint64, blocksPerID int, ok 
 	return s.leaf.BlockIDs, s.leaf.BlockSize / blockSize, true
 }
 
-// tokenRun is a token range within one block: n copies of trace block id's token, n tokens of a stream
-// starting at pos, or explicit token ids.
+// tokenRun is a range of n tokens from one source. A constantRun repeats the token of the trace block that scope and id
+// identify. A streamRun is the tokens of stream id from pos on. An explicitRun has its token ids in tokens.
 type tokenRun struct {
 	kind      runKind
 	scope, id uint64
@@ -104,7 +104,7 @@ type block struct {
 	buf       []byte
 }
 
-// add appends r, merging it with an equal neighbour.
+// add appends r, or merges it into the last run if it continues the same constant run or stream.
 func (b *block) add(r tokenRun) {
 	b.numTokens += r.n
 	if n := len(b.runs); n > 0 {
@@ -119,9 +119,9 @@ func (b *block) add(r tokenRun) {
 	b.runs = append(b.runs, r)
 }
 
-// localHash returns the block's local hash. It encodes explicit ids as 4 bytes each, a constant run as
-// (id: 8 bytes, count: 4 bytes), a stream as (maker: 8, position: 4, count: 4), all little-endian;
-// a scope precedes its run as 8 bytes.
+// localHash hashes the block's own tokens, without its prefix. It encodes explicit ids as 4 bytes each, a constant run
+// as (id: 8 bytes, count: 4 bytes), a stream as (id: 8, position: 4, count: 4), all little-endian. A scope other than 0
+// precedes its run as 8 bytes.
 func (b *block) localHash() uint64 {
 	buf := b.buf[:0]
 	for i := range b.runs {
@@ -160,7 +160,8 @@ func (b *block) contentHash() uint64 {
 	return b.localHash()
 }
 
-// runHash returns the hash that a block at a position shares with the other blocks of its run.
+// runHash returns the block's hash for [Packed], which is the same for all blocks of one run. position is that of the
+// block's first token in the sequence.
 func (b *block) runHash(position int) uint64 {
 	if r := &b.runs[0]; len(b.runs) == 1 && r.kind == streamRun {
 		return mix64(r.id + mix64(uint64(r.pos-position)))
@@ -201,7 +202,7 @@ func (s *Seq) forEachBlock(blockSize, maxBlocks int, visit func(b *block, repeat
 	w.walk(s, blockSize, 0, min(maxBlocks, s.Len()/max(blockSize, 1))*blockSize)
 }
 
-// walk feeds the full blocks among tokens [from, to) of s. from is the start of a block.
+// walk visits the full blocks among tokens [from, to) of s. from must be the start of a block.
 func (w *blockWalker) walk(s *Seq, blockSize, from, to int) {
 	if blockSize <= 0 {
 		panic("token: block size must be above 0")
@@ -213,13 +214,13 @@ func (w *blockWalker) walk(s *Seq, blockSize, from, to int) {
 		return
 	}
 
-	s, _ = s.ancestorHolding(to - 1) // later turns add nothing
+	s, _ = s.ancestorHolding(to - 1) // skip the leaves that lie after the range
 	for _, p := range s.partsFrom(stack[:0], from) {
 		w.feedLeaf(p.leaf, max(from-p.start, 0), min(p.numTokens, to-p.start))
 	}
 }
 
-// blockWalker cuts runs into blocks.
+// blockWalker is fed the runs of a sequence in order. It cuts them into blocks, and calls visit for the full ones.
 type blockWalker struct {
 	blockSize  int
 	visit      func(*block, int)
@@ -242,12 +243,7 @@ func (w *blockWalker) feedLeaf(leaf *Leaf, from, to int) {
 	case leaf.Tokens != nil:
 		w.feedTokens(leaf.Tokens[from:to])
 	default:
-		w.feedRun(tokenRun{
-			kind: streamRun,
-			id:   leaf.Stream,
-			pos:  leaf.Offset + from,
-			n:    to - from,
-		})
+		w.feedRun(tokenRun{kind: streamRun, id: leaf.Stream, pos: leaf.Offset + from, n: to - from})
 	}
 }
 
@@ -255,12 +251,7 @@ func (w *blockWalker) feedLeaf(leaf *Leaf, from, to int) {
 func (w *blockWalker) feedTraceBlocks(l *Leaf, from, to int) {
 	for i := from / l.BlockSize; from < to; i++ {
 		end := min(to, (i+1)*l.BlockSize)
-		w.feedRun(tokenRun{
-			kind:  constantRun,
-			scope: l.Scope,
-			id:    l.BlockIDs[i],
-			n:     end - from,
-		})
+		w.feedRun(tokenRun{kind: constantRun, scope: l.Scope, id: l.BlockIDs[i], n: end - from})
 		from = end
 	}
 }
@@ -295,7 +286,6 @@ func (w *blockWalker) feedRun(run tokenRun) {
 	}
 }
 
-// feedTokens feeds token ids.
 func (w *blockWalker) feedTokens(ids []uint32) {
 	for len(ids) > 0 {
 		n := min(len(ids), w.blockSize-w.block.numTokens)
@@ -305,7 +295,7 @@ func (w *blockWalker) feedTokens(ids []uint32) {
 	}
 }
 
-// flushIfFull visits the block if it is full.
+// flushIfFull visits the block in progress if it is full, and then starts the next one.
 func (w *blockWalker) flushIfFull() {
 	if w.block.numTokens == w.blockSize {
 		w.visit(&w.block, 1)

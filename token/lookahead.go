@@ -34,9 +34,9 @@ func (l *Leaf) tokenHash(pos int) uint64 {
 	return mix64(mix64(l.Stream) ^ uint64(l.Offset+pos+1)<<32)
 }
 
-// mixTraceTokens mixes the tokens of a leaf with block ids at positions pos, pos + step and so on, up to end, into
-// successive hashes. It returns their number. The tokens of a trace block are equal, as are most of the hashes before
-// them, so it reuses the last result.
+// mixTraceTokens mixes the tokens at positions pos, pos + step and so on, before end, into successive hashes, and
+// returns how many hashes it changed. The leaf must have block ids. Within one trace block all tokens are equal, and so
+// are most of the hashes, so the last result can usually be reused.
 func (l *Leaf) mixTraceTokens(hashes []uint64, pos, end, step int) (n int) {
 	for i := pos / l.BlockSize; pos < end; i++ {
 		stop := min(end, (i+1)*l.BlockSize)

@@ -1,11 +1,11 @@
 package token
 
-// Packed is like the result of [Seq.Words], but blocks in a row that lie in one trace block or stream
-// share a hash, which is stored once. So its size and the cost of a comparison follow the runs of a
-// sequence, not its blocks, even if a block is one token.
+// Packed is like the result of [Seq.Words], but consecutive blocks that lie in one trace block or stream share a hash,
+// which is stored once. So its size and the cost of a comparison grow with the number of runs, not of blocks, even if a
+// block is one token.
 //
-// It holds a pair for each run: the block after its end, and its hash. The hashes differ from those of
-// [Seq.Words], and mean the same only at the same position.
+// Each run takes two elements: the index of the first block after the run, and the run's hash. The hashes may differ
+// from those of [Seq.Words]. Equal hashes mean equal content only at the same position.
 type Packed []uint64
 
 // Pack returns the packed hashes of the full blocks of s, in the storage of dst. scratch may be nil.
@@ -37,7 +37,7 @@ func (p Packed) Len() int {
 	return int(p[len(p)-2])
 }
 
-// pairIndex returns the index of the pair that holds a block.
+// pairIndex returns the index in p of the first element of the run that contains a block.
 func (p Packed) pairIndex(block int) int {
 	lo, hi := 0, len(p)/2
 	for lo < hi {
@@ -53,8 +53,8 @@ func (p Packed) pairIndex(block int) int {
 // At returns the hash of a block.
 func (p Packed) At(block int) uint64 { return p[p.pairIndex(block)+1] }
 
-// Runs returns the part of p that describes blocks [from, to), which must not be empty. They keep
-// their positions.
+// Runs returns the part of p that describes blocks [from, to), which must not be empty. The blocks keep their indexes
+// in the result.
 func (p Packed) Runs(from, to int) Packed {
 	return p[p.pairIndex(from) : p.pairIndex(to-1)+2]
 }
@@ -62,8 +62,7 @@ func (p Packed) Runs(from, to int) Packed {
 // Mismatch returns the first block in [from, limit) at which p and o differ, or limit. Both must
 // describe all those blocks.
 func (p Packed) Mismatch(o Packed, from, limit int) int {
-	for i, j := p.pairIndex(from), o.pairIndex(from); from < limit &&
-		p[i+1] == o[j+1]; i, j = i+2, j+2 {
+	for i, j := p.pairIndex(from), o.pairIndex(from); from < limit && p[i+1] == o[j+1]; i, j = i+2, j+2 {
 		from = int(min(p[i], o[j]))
 		if p[i] != o[j] { // adjacent runs have different hashes
 			break

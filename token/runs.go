@@ -2,9 +2,9 @@ package token
 
 import "math"
 
-// Runs is a sequence for comparison at any position. Comparing costs one step per trace
-// block or stream, not per token. Past its end, the sequence continues indefinitely with tokens
-// unique to its owner.
+// Runs is a view of a sequence that can be compared and hashed from any token position. Comparing costs one step per
+// trace block or stream, not per token. Past its end, the sequence continues indefinitely with tokens unique to its
+// owner.
 type Runs struct {
 	seq         *Seq
 	ownerStream Leaf
@@ -36,8 +36,7 @@ func (s *leafSpan) runAt(pos int) (id uint64, end int) {
 	switch l := s.leaf; {
 	case l.BlockIDs != nil:
 		i := (pos - s.start) / l.BlockSize
-		return mix64(l.Scope + mix64(l.BlockIDs[i])),
-			min(s.end, s.start+(i+1)*l.BlockSize)
+		return mix64(l.Scope + mix64(l.BlockIDs[i])), min(s.end, s.start+(i+1)*l.BlockSize)
 	case l.Tokens != nil:
 		return mix64(uint64(l.Tokens[pos-s.start])), pos + 1
 	default:
@@ -51,7 +50,7 @@ func (r *Runs) Mismatch(o *Runs, from, limit int) int {
 		a, b := r.spanAt(pos), o.spanAt(pos)
 		end := min(a.end, b.end, limit)
 
-		// Turns of one session share leaves, so skip all that both have from the same ancestors.
+		// Turns of one session share leaves, so skip the prefix that both sequences inherit from the same ancestors.
 		if a.leaf == b.leaf && end < limit {
 			pos = max(end, inheritedPrefixLen(r.seq, o.seq))
 			continue

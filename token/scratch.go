@@ -2,19 +2,24 @@ package token
 
 import "slices"
 
-// Scratch is working memory for [Seq.WordsWith] and [Seq.Pack]. It remembers the block hashes of long
-// sessions, so that a turn costs its new parts and one copy. It must not be copied after use.
+// Scratch is working memory for [Seq.WordsWith] and [Seq.Pack]. It remembers the block hashes of long sessions, so that
+// a later turn hashes its recent parts and copies the other hashes. It must not be copied after use.
 type Scratch struct {
 	blockWalker
-	hashes          []uint64
-	packed          bool
-	recentHashes    map[*Seq][]uint64 // by milestone: hashes of leading blocks, at least of those that it keeps
-	olderHashes     map[*Seq][]uint64 // recentHashes of the previous generation; the sessions that have ended stay here
-	generationTurns int               // turns since the current generation began
+	hashes []uint64
+	packed bool
+
+	// recentHashes maps a milestone to the hashes of its latest turn. They cover at least the blocks that the milestone
+	// keeps of its parent.
+	recentHashes map[*Seq][]uint64
+	// olderHashes is the previous generation's recentHashes. A session with a new turn moves back from here.
+	olderHashes     map[*Seq][]uint64
+	generationTurns int // turns since the current generation began
 }
 
 const (
-	// A sequence whose depth is a multiple of milestoneInterval is a milestone. It stands for the turns that follow it.
+	// A sequence whose depth is a multiple of milestoneInterval is a milestone. The hashes of a turn are remembered
+	// under the last milestone among its ancestors, or under the turn itself if it is one.
 	milestoneInterval = 16
 	// maxSessions bounds the sessions that a Scratch remembers.
 	maxSessions = 1024
@@ -33,7 +38,7 @@ func (sc *Scratch) appendHashes(s *Seq, dst []uint64, blockSize int, packed bool
 		sc.fastHasher = sc
 	}
 
-	// The remembered hashes are valid for only one block size and format.
+	// The remembered hashes are valid for only one block size and format. They are also dropped to bound the memory.
 	if blockSize != sc.blockSize || packed != sc.packed || len(sc.recentHashes) > maxSessions {
 		sc.recentHashes = nil
 		sc.olderHashes = nil
@@ -71,10 +76,11 @@ type leafHashes struct {
 	hashes    []uint64
 }
 
-// hashFrom adds the hashes of s from token from on, which must begin a block. Blocks that span several trace blocks
-// must really be hashed, so each turn of a session caches the hashes of its leaf.
+// hashFrom adds the hashes of s, starting at the token position from, which must begin a block. A block that spans
+// several trace blocks is costly to hash. So in a session with such blocks, each turn caches the hashes of its leaf,
+// unless they are packed.
 func (sc *Scratch) hashFrom(s *Seq, blockSize, from int) {
-	isTurn := s != nil && s.depth > 1 // a single call has a prompt and an output
+	isTurn := s != nil && s.depth > 1 // a single call, with its prompt and output, has a depth of at most 1
 	if sc.packed || !isTurn || !s.ancestor(0).leaf.isFinerThan(blockSize) {
 		sc.walk(s, blockSize, from, s.Len())
 		return
@@ -99,7 +105,7 @@ func (sc *Scratch) hashFrom(s *Seq, blockSize, from int) {
 
 func (l *Leaf) isFinerThan(size int) bool { return l.BlockIDs != nil && l.BlockSize < size }
 
-// hashLeaf returns the [leafHashes] of s. It may replace sc.hashes.
+// hashLeaf returns the [leafHashes] of s, and caches them in s. It may replace sc.hashes.
 func (sc *Scratch) hashLeaf(s *Seq) []uint64 {
 	if cached, ok := s.cachedHashes.Load().(*leafHashes); ok && cached.blockSize == sc.blockSize {
 		return cached.hashes
@@ -112,8 +118,9 @@ func (sc *Scratch) hashLeaf(s *Seq) []uint64 {
 	return sc.hashes
 }
 
-// restoreHashes starts sc.hashes with what is remembered of a milestone or an earlier one, and returns how many tokens
-// that covers. Whatever extends a sequence begins with the tokens that the sequence keeps of its parent.
+// restoreHashes starts sc.hashes with the hashes remembered under the milestone or an earlier one, and returns how many
+// tokens they cover. It takes only the blocks that this milestone keeps of its parent, because all its descendants
+// begin with those blocks.
 func (sc *Scratch) restoreHashes(milestone *Seq, blockSize int) (tokens int) {
 	sc.hashes = nil
 	for ; milestone.depth > 0; milestone = milestone.ancestor(milestone.depth - milestoneInterval) {
@@ -125,7 +132,7 @@ func (sc *Scratch) restoreHashes(milestone *Seq, blockSize int) (tokens int) {
 			continue
 		}
 
-		// The entry must go, because sc.hashes takes over its array and will overwrite the end.
+		// The entry must be deleted, because sc.hashes takes over its array and will overwrite the end.
 		delete(sc.recentHashes, milestone)
 		delete(sc.olderHashes, milestone)
 		if sc.packed {

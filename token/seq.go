@@ -9,7 +9,7 @@ import (
 // hashSeed seeds every content hash, as in AISimulate 0.13.
 const hashSeed = 1337
 
-// Seq is an immutable token sequence: the first Keep tokens of a parent followed by a leaf of its
+// Seq is an immutable token sequence: the first tokens of a parent followed by a leaf of its
 // own. Sequences that extend one another share storage, so each turn of a task stores only its new
 // tokens.
 //
@@ -52,8 +52,8 @@ func (s *Seq) ancestor(depth int) *Seq {
 	return s
 }
 
-// ancestorHolding returns the ancestor of s, or s itself, whose leaf has the token at a position, and where
-// its tokens end in s.
+// ancestorHolding returns the ancestor of s, or s itself, whose leaf has the token at a position. end is the position
+// in s at which the tokens from that leaf end.
 func (s *Seq) ancestorHolding(position int) (_ *Seq, end int) {
 	for end = s.Len(); s.keep > position; {
 		if s.jump.keep > position {
@@ -71,7 +71,7 @@ func inheritedPrefixLen(a, b *Seq) int {
 		a, b = b, a
 	}
 
-	// Bring b up to the depth of a. The original b has the tokens of that ancestor up to end.
+	// Replace b by its ancestor at the depth of a. end counts the tokens that the original b keeps of that ancestor.
 	end := b.Len()
 	if b.depth > a.depth {
 		b = b.ancestor(a.depth + 1)
@@ -125,7 +125,7 @@ func IDs(ids []uint32) *Seq {
 }
 
 // Stream returns n tokens that are identified only by their producer and position: generated
-// output, or a prompt of which only the length is known. [Identity] computes maker from a name.
+// output, or a prompt of which only the length is known. [Identity] computes producer from a name.
 func Stream(producer uint64, n int) *Seq {
 	if n < 0 {
 		panic("token: negative length")
@@ -148,7 +148,7 @@ func (s *Seq) Extend(keep int, tail *Seq) *Seq {
 		panic("token: keep is out of range")
 	}
 
-	// Skip each sequence of whose leaf nothing is kept.
+	// Go up to the ancestor whose leaf has the last kept token.
 	for s != nil && keep <= s.keep {
 		s = s.parent
 	}
@@ -183,7 +183,6 @@ func (s *Seq) Parent() (*Seq, int) { return s.parent, s.keep }
 // Leaf returns the part that s adds to its parent. Its slices must not be modified.
 func (s *Seq) Leaf() Leaf { return s.leaf }
 
-// firstTokens returns the first n tokens of l.
 func (l *Leaf) firstTokens(n int) Leaf {
 	c := *l
 	c.Length = n
@@ -196,7 +195,7 @@ func (l *Leaf) firstTokens(n int) Leaf {
 	return c
 }
 
-// leafPart is the first n tokens of a leaf, as used by a sequence.
+// leafPart is the first numTokens tokens of a leaf, as used by a sequence.
 type leafPart struct {
 	leaf      *Leaf
 	numTokens int

@@ -63,8 +63,9 @@ func appendAlignedHashes(hashes []uint64, scope uint64, ids []uint64, blocksPerI
 	return hashes
 }
 
-// straddlingHash returns the hash of a block that begins with the last tokens of trace block ids[0] and goes
-// on in later ones. It also returns the ids from the last one that it used, and the tokens left of that.
+// straddlingHash returns the hash of a block that begins with the last firstRunLen tokens of trace block ids[0], and
+// continues in later trace blocks. rest is the ids from the trace block in which the block ends, and tokensLeft counts
+// the unused tokens of rest[0].
 func (sc *Scratch) straddlingHash(leaf *Leaf, ids []uint64, firstRunLen int) (hash uint64, rest []uint64, tokensLeft int) {
 	buf := sc.block.buf[:0]
 	id := ids[0]
@@ -88,7 +89,7 @@ func (sc *Scratch) straddlingHash(leaf *Leaf, ids []uint64, firstRunLen int) (ha
 	return xxh3.HashSeed(sc.block.buf, hashSeed), ids, tokensLeft
 }
 
-// appendConstant encodes n tokens of a trace block for [block.localHash].
+// appendConstant encodes n tokens of a trace block in the same way as [block.localHash].
 func appendConstant(buf []byte, scope, id uint64, n int) []byte {
 	if scope != 0 {
 		buf = binary.LittleEndian.AppendUint64(buf, scope)

@@ -13,7 +13,7 @@ import (
 // instead of bytes. They write a space as a mark, and a character without a token as tokens of its bytes
 // (Hugging Face tokenizers, models/bpe/model.rs and pre_tokenizers/metaspace.rs).
 
-// spaceMark stands for a space in their vocabularies.
+// spaceMark represents a space in SentencePiece vocabularies.
 const spaceMark = "▁"
 
 // readCharacters loads a vocabulary with byte fallback.
@@ -51,7 +51,7 @@ func (m *Model) readCharacters(vocab map[string]uint32) error {
 	return nil
 }
 
-// addCharacters starts a word from its characters.
+// addCharacters gives the merger the token of each character, or the tokens of its bytes if it has none.
 func (e *encoder) addCharacters(text string) {
 	for text != "" {
 		_, size := utf8.DecodeRuneInString(text)
@@ -65,8 +65,9 @@ func (e *encoder) addCharacters(text string) {
 	}
 }
 
-// lastBoundary returns the last position within the first maxWordBytes bytes of a longer text that no token can span,
-// or 0. These tokenizers need not split a text into words, but both sides of such a position merge independently.
+// lastBoundary returns the last position up to maxWordBytes that no token can span, or 0. text must be longer than
+// maxWordBytes. A SentencePiece tokenizer may treat a whole text as one word, but the two sides of such a position can
+// be merged independently.
 func (m *Model) lastBoundary(text string) int {
 	for pos := maxWordBytes; pos > 0; pos-- {
 		left, leftSize := utf8.DecodeLastRuneInString(text[:pos])
@@ -80,22 +81,23 @@ func (m *Model) lastBoundary(text string) int {
 	return 0
 }
 
-// textPosition says what comes before a text. Some tokenizers begin a text with a space that it does not have.
+// textPosition says what precedes a text, which decides whether some tokenizers prepend a space.
 type textPosition int
 
 const (
 	atStart    textPosition = iota
-	afterToken              // an added one
+	afterToken              // after an added token
 	afterText
 )
 
 // metaspace is the pre-tokenizer that writes spaces as marks. The zero value does nothing.
 type metaspace struct {
 	enabled       bool
-	prependScheme string // where it puts a mark first: always, first or never
+	prependScheme string // when it prepends a mark: always, first or never
 }
 
-// readMetaspace reads that pre-tokenizer, and returns the expression for its words, if it cuts any.
+// readMetaspace configures m.metaspace, and returns the regular expression for a word, or "" if the pre-tokenizer does
+// not split.
 func (m *Model) readMetaspace(p part) (pattern string) {
 	m.metaspace = metaspace{true, cmp.Or(p.PrependScheme, "always")}
 	if p.AddPrefixSpace != nil && !*p.AddPrefixSpace { // older files

@@ -94,8 +94,9 @@ func (m *Model) readNamedTokens(config []byte) {
 	}
 }
 
-// Chat renders and tokenizes a conversation as vLLM does (see [Normalize]). messages, tools and
-// arguments (chat_template_kwargs) are the JSON of a chat request; the last two may be nil.
+// Chat renders and tokenizes a conversation as vLLM does (see [Normalize]). messages, tools and arguments
+// (chat_template_kwargs) are the JSON of a chat request; tools and arguments may be nil. generate is the template's
+// add_generation_prompt.
 func (m *Model) Chat(messages, tools, arguments json.RawMessage, generate bool) ([]uint32, error) {
 	messages, tools, err := m.features.normalize(messages, tools)
 	if err != nil {

@@ -80,8 +80,7 @@ func (f templateFeatures) normalize(messages, tools json.RawMessage) (json.RawMe
 func (f templateFeatures) normalizeMessages(list []message) ([]message, error) {
 	// For a template without the developer role, such messages are merged into the system message, which needs their
 	// content as strings.
-	mergeSystem := !f.acceptsDeveloper &&
-		slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
+	mergeSystem := !f.acceptsDeveloper && slices.ContainsFunc(list, func(m message) bool { return m.Role == "developer" })
 	for i := range list {
 		if err := list[i].normalize(f.acceptsParts && !(mergeSystem && list[i].isSystem())); err != nil {
 			return nil, fmt.Errorf("messages: %w", err)
@@ -112,7 +111,7 @@ func normalizeTools(tools json.RawMessage) (json.RawMessage, error) {
 	return mustMarshal(definitions), nil
 }
 
-// decodeClientJSON decodes client JSON, with errors that do not mention Go types.
+// decodeClientJSON returns errors that do not mention Go types.
 func decodeClientJSON(text json.RawMessage, into any) error {
 	var typeErr *json.UnmarshalTypeError
 	switch err := jsonfield.Unmarshal(text, into); {
@@ -208,7 +207,6 @@ func argumentsObject(arguments json.RawMessage) json.RawMessage {
 	return arguments
 }
 
-// isSystem reports whether m is a system or developer message.
 func (m *message) isSystem() bool { return m.Role == "system" || m.Role == "developer" }
 
 // withSystemFirst merges the text of system and developer messages into a leading system message.
@@ -224,6 +222,5 @@ func withSystemFirst(list []message) []message {
 			systemTexts = append(systemTexts, text)
 		}
 	}
-	return append([]message{{Role: "system", Content: mustMarshal(strings.Join(systemTexts, "\n\n"))}},
-		others...)
+	return append([]message{{Role: "system", Content: mustMarshal(strings.Join(systemTexts, "\n\n"))}}, others...)
 }

@@ -33,8 +33,8 @@ var unicodeToByte = func() map[rune]byte {
 	return inverse
 }()
 
-// decodeByteLevel converts a vocabulary entry to bytes. An entry with other characters can never
-// match text, and is returned unchanged with ok false.
+// decodeByteLevel converts a vocabulary entry to bytes. An entry with characters outside byteToUnicode can never match
+// text, and is returned unchanged with ok false.
 func decodeByteLevel(word string) (text string, ok bool) {
 	bytes := make([]byte, 0, len(word))
 	for _, r := range word {

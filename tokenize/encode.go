@@ -70,8 +70,7 @@ func (e *encoder) encodePlain(text string, splits []splitRule) error {
 	var firstErr error
 	runesConsumed := 0
 
-	// consume removes the text up to the rune index end. If keep is set, it encodes that text with the remaining
-	// splits.
+	// consume advances to the rune index end. If keep is set, it encodes the consumed text with the later splits.
 	consume := func(end int, keep bool) {
 		numBytes := 0
 		for ; runesConsumed < end; runesConsumed++ {

@@ -5,10 +5,10 @@ import "github.com/reprise-sim/reprise/internal/base/minheap"
 // tokenPair is two adjacent tokens.
 type tokenPair [2]uint32
 
-// mergeResult is the result of merging a pair. Earlier merges have lower ranks.
+// mergeResult holds the rank of a merge and the id of the merged token. Earlier merges have lower ranks.
 type mergeResult struct{ rank, id uint32 }
 
-// wordMerger runs BPE on one word. Starting from bytes, it merges the lowest-ranked pair, leftmost first,
+// wordMerger runs BPE on one word. Starting from bytes or characters, it merges the lowest-ranked pair, leftmost first,
 // until no merge applies.
 type wordMerger struct {
 	merges     map[tokenPair]mergeResult
@@ -19,7 +19,7 @@ type wordMerger struct {
 // symbol is a node in a word's doubly linked list of tokens.
 type symbol struct {
 	id         uint32
-	prev, next int // indexes, -1: none
+	prev, next int // indexes in wordMerger.symbols; -1 at the ends
 	isRemoved  bool
 }
 
@@ -68,7 +68,6 @@ func (w *wordMerger) flush(ids []uint32) []uint32 {
 	return ids
 }
 
-// mergeWithNext merges a symbol with its successor.
 func (w *wordMerger) mergeWithNext(i int, id uint32) {
 	s := &w.symbols[i]
 	successor := &w.symbols[s.next]
@@ -82,7 +81,7 @@ func (w *wordMerger) mergeWithNext(i int, id uint32) {
 	w.enqueue(i)
 }
 
-// mergeCandidate is a candidate merge at the index of its left symbol.
+// mergeCandidate is a queued merge of the symbol at leftIndex with its successor. Other merges can make it stale.
 type mergeCandidate struct {
 	rank      uint32
 	leftIndex int

@@ -22,7 +22,7 @@ type Model struct {
 	digest, templateDigest string
 
 	pieces                []tokenPiece // by id
-	idByByte              [256]int32   // -1: none
+	idByByte              [256]int32   // -1 for a byte without a token
 	merges                map[tokenPair]mergeResult
 	idByWholeWord         map[string]uint32 // whole words that bypass BPE (ignore_merges)
 	idByCharacter         map[string]uint32 // nil in a byte-level BPE
@@ -77,7 +77,6 @@ func digest(text []byte) string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// normalize applies the normalizers.
 func (m *Model) normalize(text string, position textPosition) string {
 	for _, p := range m.normalizers {
 		switch {

@@ -62,7 +62,7 @@ func (m *Model) readVocabulary(f *tokenizerFile) error {
 		return errors.Join(m.readCharacters(bpe.Vocab), m.readMerges(bpe.Merges, bpe.Vocab))
 	}
 
-	// In a byte-level vocabulary, each character of an entry stands for one byte.
+	// In a byte-level vocabulary, each character of an entry encodes one byte.
 	for word, id := range bpe.Vocab {
 		text, ok := decodeByteLevel(word)
 		m.pieces[id].bytes = text
@@ -165,7 +165,8 @@ func (m *Model) readPreTokenizer(text json.RawMessage) error {
 			return usererr.New("the pre_tokenizer %s is not supported after ByteLevel", p.Type)
 		case p.Type == "Metaspace" && m.idByCharacter != nil && i == 0 && p.Replacement == spaceMark:
 			pattern = m.readMetaspace(p)
-		case p.Type == "Split" && p.Pattern["String"] == " " && !p.Invert && !keepsSpaces: // Gemma 3 splits at spaces that are gone
+		// Gemma 3 splits at spaces that its normalizer has already replaced, which has no effect.
+		case p.Type == "Split" && p.Pattern["String"] == " " && !p.Invert && !keepsSpaces:
 		case p.Type == "ByteLevel" && (p.AddPrefixSpace == nil || !*p.AddPrefixSpace):
 			hasByteLevel = true
 			if p.UseRegex == nil || *p.UseRegex {
@@ -213,7 +214,7 @@ func (m *Model) readPostProcessor(text json.RawMessage) error {
 		switch p.Type {
 		case "ByteLevel":
 		case "TemplateProcessing":
-			// The piece that is not a special token stands for the text, and separates the prefix from the suffix.
+			// The piece that is not a special token is the text's placeholder, between the prefix and the suffix.
 			ids := &m.prefixIDs
 			for _, piece := range p.Single {
 				if piece.Special == nil {

@@ -40,7 +40,7 @@ func (f *tokenizerFile) vocabSize() (n int) {
 
 // mergesCharacters reports whether the tokenizer starts from characters and falls back to bytes.
 func (f *tokenizerFile) mergesCharacters() bool {
-	list, _ := parseComponents(f.PreTokenizer) // the error comes when they are read
+	list, _ := parseComponents(f.PreTokenizer) // readPreTokenizer reports the error
 	return f.Model.ByteFallback && !slices.ContainsFunc(list, func(p part) bool { return p.Type == "ByteLevel" })
 }
 
@@ -79,7 +79,7 @@ func (r *mergeRule) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// part is a normalizer, a pre-tokenizer or a post-processor.
+// part is a component of a tokenizer: a normalizer, a pre-tokenizer or a post-processor.
 type part struct {
 	Type           string            `json:"type"`
 	Pattern        map[string]string `json:"pattern"` // Split: {"Regex": …} or {"String": …}

@@ -23,7 +23,7 @@ type Transcript struct {
 	endsTurns   bool // the template writes an end-of-turn marker
 }
 
-// dummyUserMessage is the dummy user message before a reply that is rendered on its own.
+// dummyUserMessage precedes a reply that is rendered on its own.
 const dummyUserMessage = `{"role":"user","content":"?"}`
 
 // Transcript probes the chat template and returns a Transcript. Templates that print the date use now.
@@ -97,8 +97,7 @@ func promptPrefixLen(prompt, conversation string) (n int) {
 	for n < min(len(prompt), len(conversation)) && prompt[n] == conversation[n] {
 		n++
 	}
-	if open := strings.LastIndexByte(prompt[:n], '<'); n < len(prompt) &&
-		open >= 0 &&
+	if open := strings.LastIndexByte(prompt[:n], '<'); n < len(prompt) && open >= 0 &&
 		!strings.ContainsAny(prompt[open:n], "> \n") {
 		return open // never inside a marker
 	}
@@ -202,8 +201,8 @@ func (m *Model) EncodeAgain(text string, memo Memo) (ids []uint32, err error) {
 			continue
 		}
 
-		// This scheme gives the first segment other ids than the same text has after a token, so that segment bypasses
-		// the memo.
+		// The scheme "first" prepends a space to the first segment only, so that segment cannot share memoised ids with
+		// the same text elsewhere.
 		if i == 0 && m.metaspace.prependScheme == "first" {
 			ids, err = m.Encode(s.text, false)
 			if err != nil {

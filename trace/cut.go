@@ -37,7 +37,6 @@ func HeadRows(head []byte) iter.Seq[[]byte] {
 	}
 }
 
-// chooseCut decides how to split a file into rows.
 func (t *rowTrace[R]) chooseCut(in *Input) error {
 	head, err := in.Head()
 	if c, ok := t.format.(Cutter); ok {

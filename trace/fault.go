@@ -22,8 +22,8 @@ type Fault struct {
 
 func (f *Fault) Error() string { return f.Message().Error() }
 
-// Worded returns the fault with another message than "FIELD must be WANT, but is VALUE", unless that is nil.
-// It serves the built-in readers.
+// Worded returns a copy of the fault that prints message instead of the default, "FIELD must be WANT, but is VALUE". A
+// nil message selects the default. It is meant for the built-in readers.
 func (f *Fault) Worded(message *usererr.Error) *Fault {
 	worded := *f
 	worded.customMessage = message
@@ -85,7 +85,6 @@ func (r *Refusal) Message() *usererr.Error {
 	return list
 }
 
-// add records a bad row.
 func (r *Refusal) add(f *Fault) {
 	if len(r.Faults) == maxFaults {
 		r.More++
@@ -109,7 +108,7 @@ var ErrNoRequests = errors.New("no requests")
 // The line is not counted.
 var ErrNoRow = errors.New("not a row")
 
-// leaveOutError carries the reason for skipping a row.
+// leaveOutError is the error that [LeaveOut] returns.
 type leaveOutError struct{ reason string }
 
 func (e *leaveOutError) Error() string { return "left out: " + e.reason }

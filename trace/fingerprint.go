@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// fingerprints identify the work of a trace. Each is a sum over its tasks, so their order does not count.
+// fingerprints identify the work of a trace. Each is a sum of one hash per task, so the order of tasks does not matter.
 type fingerprints struct{ shape, content uint64 }
 
 // Fingerprints returns two hashes of the tasks as they were read, or "" if they were generated. shape covers their
@@ -60,7 +60,7 @@ func (h runningHash) mixPair(a, b int32) runningHash {
 }
 
 func (h runningHash) mixTime(ms float64) runningHash {
-	// The bits of a NaN differ between CPUs, so a fixed number stands for it.
+	// The bits of a NaN differ between CPUs, so a fixed number is hashed instead.
 	if math.IsNaN(ms) {
 		ms = -1
 	}
@@ -74,12 +74,11 @@ func (h runningHash) mixString(s string) runningHash {
 	return h.mix(xxh3.HashString(s))
 }
 
-// mixTokens adds the leaves of a sequence that reach beyond the tokens that it inherits from an earlier node.
+// mixTokens hashes the leaves of s, except those that lie wholly within the prefix inherited from an earlier node.
 func (h runningHash) mixTokens(s *token.Seq, inherited int) runningHash {
 	for ; s.Len() > inherited; s, _ = s.Parent() {
 		leaf := s.Leaf()
-		h = h.mixPair(int32(s.Len()), int32(leaf.BlockSize)).
-			mix(leaf.Scope).mix(leaf.Stream)
+		h = h.mixPair(int32(s.Len()), int32(leaf.BlockSize)).mix(leaf.Scope).mix(leaf.Stream)
 		for _, id := range leaf.BlockIDs {
 			h = h.mix(id)
 		}

@@ -8,8 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// idSet detects duplicate node ids by their 64-bit hash. It stores nothing while all ids derive
-// from line numbers.
+// idSet detects duplicate node ids by their 64-bit hash. It stores no hashes while all ids derive from line numbers.
 type idSet struct {
 	firstUses map[uint64]compactPlace // by hashed id; nil until a node has an explicit id
 	lastRows  []Place                 // the last row of each file

@@ -109,7 +109,7 @@ func (b *indexBuilder) build() *taskIndex {
 }
 
 // validateAndSortTasks builds each task once, to validate it and learn its release time, and then sorts the index.
-// hasExplicitIDs is true if some node has an explicit id.
+// hasExplicitIDs is true if some row names its task or node.
 func (t *rowTrace[R]) validateAndSortTasks(hasExplicitIDs bool) (*taskCounter[R], error) {
 	stream := newIndexedStream(t, true)
 	counter := newTaskCounter(stream.reader)

@@ -136,7 +136,7 @@ func (in *Input) readHead() (head []byte, skipped int32, err error) {
 // Scope returns the scope of file-local ids. It depends on the file's content, not its name.
 func (in *Input) Scope() uint64 { return in.scope }
 
-// setDigest records the digest of the file's bytes.
+// setDigest records the digest of the file's bytes, and derives the file's scope from it.
 func (in *Input) setDigest(digest string) {
 	in.digest = digest
 	in.scope = token.Identity(digest)

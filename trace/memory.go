@@ -51,7 +51,6 @@ func Of(h Header, tasks ...*Task) Trace {
 	return m
 }
 
-// memoryTrace is a trace whose tasks are held in memory.
 type memoryTrace struct {
 	header Header
 	report Report

@@ -53,7 +53,7 @@ func (m *mergedStream) next(t *Task) error {
 	return io.EOF
 }
 
-// readAhead reads the next task of a file.
+// readAhead reads the next task of a file into file.task. It opens the file on first use.
 func (m *mergedStream) readAhead(file *mergeFile) (err error) {
 	if file.stream == nil {
 		file.stream, err = m.open(file.input)

@@ -108,25 +108,26 @@ type Details struct {
 	// StrictPriority is the primary sort key of waiting calls. Larger values go first.
 	StrictPriority uint32
 	Finish         string // why the output ended: "stop", "length", …
-	Accepted       []int32
-	Experts        *Experts
-	Sampling       json.RawMessage
-	Messages       json.RawMessage
-	Args           json.RawMessage
-	Result         json.RawMessage
-	Recorded       *Recorded
-	DPRank         *int32   // data-parallel rank that the call prefers; nil if none
-	History        *History // nil unless the call is early in a log that starts with sessions under way
+	// Accepted holds the number of output tokens that each step produced, as recorded with speculative decoding.
+	Accepted []int32
+	Experts  *Experts
+	Sampling json.RawMessage
+	Messages json.RawMessage
+	Args     json.RawMessage
+	Result   json.RawMessage
+	Recorded *Recorded
+	DPRank   *int32   // data-parallel rank that the call prefers; nil if none
+	History  *History // nil unless the call is early in a log that begins in mid-session
 	// Images counts the images of the whole prompt, and ImageTokens the tokens of all of them, which are part of
 	// the node's InputTokens. Either is 0 if it is not known.
 	Images, ImageTokens int32
 }
 
-// History is the start of a prompt that an earlier call of its session has computed.
+// History describes the prefix of a prompt that an earlier call of the same session has computed.
 type History struct {
-	Tokens, Common int32   // its length, and the part of it that all sessions share
+	Tokens, Common int32   // the prefix's length, and how many of its tokens all sessions share
 	BeforeLog      bool    // the earlier call precedes the log
-	AgeMs          float64 // the time since that call, or else since the start of the log
+	AgeMs          float64 // time since the earlier call, or since the log's start if BeforeLog
 }
 
 // Experts locates the expert ids of a node's tokens.
@@ -143,8 +144,8 @@ type Recorded struct {
 	// IDs names the source of a call's token ids: "server" if the response had them, "" if unknown.
 	// Different sources for input and output are joined by +.
 	IDs string
-	// Instance names the server that answered, and CachedTokens is its hit in the prefix cache. Both
-	// are zero if unknown.
+	// Instance names the server that answered, and CachedTokens counts the prompt tokens that it found in its prefix
+	// cache. Each is zero if unknown.
 	Instance     string
 	CachedTokens int32
 	// AllOutputTokens counts the tokens of all choices if the call asked for several, and is 0 otherwise.
@@ -216,7 +217,7 @@ type Header struct {
 	Source    Origin
 	// Incomplete describes the known gaps of a recording, if any.
 	Incomplete string
-	// Doubt says why the tasks that a recorder inferred may not be the jobs that ran, if it has a reason.
+	// Doubt is a warning that the tasks that a recorder inferred may not match the jobs that ran, or "".
 	Doubt string
 	// TextOnly means that calls have messages but no token counts: a run needs a tokenizer.
 	TextOnly bool
@@ -225,7 +226,7 @@ type Header struct {
 	Reading     Reading
 	// Server describes the recorded server. It is nil if unknown or if the files disagree.
 	Server *Server
-	// Drafts is nil unless the trace is one recording, whose server counted its draft tokens.
+	// Drafts is nil unless the recorded server counted its draft tokens and all files state the same counts.
 	Drafts *Drafts
 	// Date is the day on which a recording began, as YYYY-MM-DD in UTC; "" if unknown.
 	Date string
@@ -288,20 +289,20 @@ type Report struct {
 	// same task.
 	OutOfOrder int
 	Notes      []string // remarks a user should see, one line each
-	// Minor holds the Notes that decide no result, and OnArrivals those that matter only if tasks
-	// start at their recorded times.
+	// Minor holds the Notes that affect no result. OnArrivals holds the Notes that matter only if tasks start at their
+	// recorded times.
 	Minor, OnArrivals []string
-	// Concerned holds, for the Notes that count them, the rows or calls that each is about.
+	// Concerned maps the text of a note to the number of rows or calls that it affects. Not every note has a count.
 	Concerned   map[string]int
-	notesByText map[string]Note // those with a code or advice
+	notesByText map[string]Note // the notes that have a code or advice
 	// Summary says in a few words how a request log was read. It is "" for other traces.
 	Summary string
-	// Filled says that the reader filled in or mended something, which Summary then names.
+	// Filled is true if the reader filled a gap in the log or corrected a value. Summary then says what it did.
 	Filled bool
 	// Assumptions lists the guesses about a request log on which a result may depend.
 	Assumptions []Assumption
-	// OpeningMs is 0 unless a log starts with sessions under way. Then it is the length of the start that shows
-	// whether a fleet would have kept their [History].
+	// OpeningMs is 0 unless some sessions began before the log did. Then it is the duration of the log's opening
+	// period, which shows whether a fleet would still have the [History] of those sessions cached.
 	OpeningMs float64
 	// NotRead names the columns of a request log that were not read.
 	NotRead []string
@@ -316,15 +317,14 @@ type Report struct {
 	Measured int
 	// ImageCalls counts the calls that have images.
 	ImageCalls int `json:",omitempty"`
-	// callsWithoutPriority counts the calls that were sent without one, and callsWithPriority those with one other than
-	// 0.
+	// callsWithoutPriority counts the calls with NoPriority, and callsWithPriority the calls with a non-zero priority.
 	callsWithoutPriority, callsWithPriority int
-	// cachedTokens of reportedTokens were cache hits, in the prompts whose hits the server reported.
+	// reportedTokens sums the prompts for which the server reported its cache hits, and cachedTokens sums those hits.
 	cachedTokens, reportedTokens int64
 	// GapsMs holds the recorded times between two tokens of all calls, if the format has them.
 	GapsMs []float64
-	// Failed holds the requests that failed without any output, if their starts are known. They are misses of
-	// the log but no load, so LeftOut counts them and no task has them. Each has Details.Recorded, whose
+	// Failed holds the requests that failed without any output, if their starts are known. They count as SLO misses of
+	// the logged server but add no load, so LeftOut counts them and no task has them. Each has Details.Recorded, whose
 	// start may precede the trace's origin. InputTokens is 0 if unknown.
 	Failed []Node `json:"-"`
 	// Concurrency is the number of clients of a benchmark that ran as one closed loop, or 0.
@@ -372,7 +372,7 @@ func (r *Report) completeHeader(h Header) Header {
 	return h
 }
 
-// countDetails adds a call to the counts of priorities, ImageCalls and Measured.
+// countDetails adds a call to ImageCalls, Measured, and the counts of priorities and cached tokens.
 func (r *Report) countDetails(n *Node) {
 	if n.NoPriority {
 		r.callsWithoutPriority++
@@ -435,7 +435,7 @@ type File struct {
 	Partition string
 }
 
-// Reasons for leaving out a row that is no request of the workload.
+// Reasons for leaving out a row that is not a request of the workload.
 const (
 	Duplicate     = "duplicate"
 	ResponseCache = "answered from a response cache"

@@ -78,7 +78,7 @@ func (r *nativeReader) Build(rows []nativeRow, t *Task, slab *Slab) error {
 	return nil
 }
 
-// resetTask resets the per-task state.
+// resetTask prepares the per-task scratch space for the given rows.
 func (r *nativeReader) resetTask(rows []nativeRow) {
 	n := len(rows)
 	r.rowOfNode, r.sortStack = r.rowOfNode[:0], r.sortStack[:0]
@@ -99,7 +99,7 @@ func (r *nativeReader) resetTask(rows []nativeRow) {
 	}
 }
 
-// findRow returns the row index of node id.
+// findRow returns the row index of the node with the given id. If there is none, the error blames field of row.
 func (r *nativeReader) findRow(rows []nativeRow, row *nativeRow, field, id string) (int32, error) {
 	i, ok := r.rowByID[id]
 	if len(rows) == 1 {
@@ -188,15 +188,14 @@ func (r *nativeReader) setNotBefore(row *nativeRow, n *Node, releaseMs float64) 
 	case math.IsNaN(releaseMs):
 		message := usererr.New("not_before_ms is %v, but the task has no start time", row.startMs).
 			Remedy("Add not_before_ms to a root node of the task too, or remove it.")
-		return row.place.Fault("not_before_ms", fmt.Sprint(row.startMs),
-			"not_before_ms on a root node of the task too").
+		return row.place.Fault("not_before_ms", fmt.Sprint(row.startMs), "not_before_ms on a root node of the task too").
 			Worded(message)
 	}
 	n.NotBeforeMs = max(0, row.startMs-releaseMs)
 	return nil
 }
 
-// assignTurn numbers the calls of each session in the task.
+// assignTurn numbers a call within its session, unless its row states a turn.
 func (r *nativeReader) assignTurn(row *nativeRow, n *Node) {
 	if len(r.rowOfNode) == 1 || n.Kind != LLM || n.Session == "" {
 		return
@@ -218,11 +217,8 @@ func (r *nativeReader) linkNode(row *nativeRow, t *Task, i int, slab *Slab) erro
 			continue
 		}
 		if from := &t.Nodes[e.From]; from.Kind != LLM || e.AtOutput > from.OutputTokens {
-			return row.place.Fault(
-				"after.at_output",
-				fmt.Sprint(e.AtOutput),
-				fmt.Sprintf("at most %d, the output length of %s", from.OutputTokens, from.ID),
-			)
+			return row.place.Fault("after.at_output", fmt.Sprint(e.AtOutput),
+				fmt.Sprintf("at most %d, the output length of %s", from.OutputTokens, from.ID))
 		}
 	}
 
@@ -233,16 +229,13 @@ func (r *nativeReader) linkNode(row *nativeRow, t *Task, i int, slab *Slab) erro
 		return err
 	}
 	if d := n.Details; d != nil && d.ImageTokens > n.InputTokens {
-		return row.place.Fault(
-			"image_tokens",
-			fmt.Sprint(d.ImageTokens),
-			fmt.Sprintf("at most %d, the length of the input that includes them", n.InputTokens),
-		)
+		return row.place.Fault("image_tokens", fmt.Sprint(d.ImageTokens),
+			fmt.Sprintf("at most %d, the length of the input that includes them", n.InputTokens))
 	}
 	return nil
 }
 
-// rowIndex returns the row index of a node in the current task.
+// rowIndex is like findRow for an id that placeNode has already checked.
 func (r *nativeReader) rowIndex(id string) int32 {
 	if len(r.rowOfNode) == 1 {
 		return 0

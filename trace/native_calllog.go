@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// noteLeftOutCalls names the calls that the recorder left out of a trace, if its call log lies beside it.
+// noteLeftOutCalls adds a note on the calls that the recorder left out of a trace. It reads their counts from the call
+// log next to the trace file, if there is one.
 func (r *Report) noteLeftOutCalls(in *Input) {
 	file, err := os.Open(in.Path() + ".calls.jsonl")
 	if err != nil {

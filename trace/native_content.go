@@ -19,7 +19,6 @@ var (
 	outputFields = []string{"tokens", "length", "finish", "hash_ids"}
 )
 
-// parseInput parses a call's "input" field.
 func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
 	s, content := &r.scanner, &row.input
 	fields := jsonrow.Members{Names: inputFields}
@@ -47,7 +46,6 @@ func (r *nativeReader) parseInput(row *nativeRow, slab *Slab) {
 	r.checkBlockCount(row)
 }
 
-// parseOutput parses a call's "output" field.
 func (r *nativeReader) parseOutput(row *nativeRow, slab *Slab) {
 	s := &r.scanner
 	fields := jsonrow.Members{Names: outputFields}
@@ -74,7 +72,6 @@ func (r *nativeReader) parseOutput(row *nativeRow, slab *Slab) {
 	r.resolveLength(&row.output, &fields, false)
 }
 
-// parseContent parses the "tokens", "hash_ids" or "length" field.
 func (r *nativeReader) parseContent(name string, c *rowContent, slab *Slab) {
 	switch name {
 	case "tokens":
@@ -123,12 +120,8 @@ func (r *nativeReader) checkBlockCount(row *nativeRow) {
 	}
 	if int64(len(row.input.blockIDs)) != wantBlocks {
 		message := jsonrow.WrongBlockCount(len(row.input.blockIDs), row.input.length, wantBlocks, coverage, blockSize)
-		r.scanner.Refuse(
-			"hash_ids",
-			human.Plural(len(row.input.blockIDs), "id"),
-			human.Plural(wantBlocks, "id"),
-			message,
-		)
+		r.scanner.Refuse("hash_ids",
+			human.Plural(len(row.input.blockIDs), "id"), human.Plural(wantBlocks, "id"), message)
 	}
 }
 

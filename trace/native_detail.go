@@ -17,7 +17,6 @@ var (
 	}
 )
 
-// parseDetail parses a field of Details.
 func (r *nativeReader) parseDetail(name string, d *Details, slab *Slab) {
 	s := &r.scanner
 	switch name {
@@ -56,10 +55,9 @@ func (r *nativeReader) parseDetail(name string, d *Details, slab *Slab) {
 	}
 }
 
-// readRaw reads a JSON value verbatim.
 func (r *nativeReader) readRaw(slab *Slab) json.RawMessage { return slab.Bytes(r.scanner.Raw()) }
 
-// parseMessages reads a conversation. It may name the call that it continues.
+// parseMessages reads the "messages" field, whose "extends" may name the call that the conversation continues.
 func (r *nativeReader) parseMessages(slab *Slab) json.RawMessage {
 	raw := r.scanner.Raw()
 
@@ -67,17 +65,13 @@ func (r *nativeReader) parseMessages(slab *Slab) json.RawMessage {
 	if r.idPrefix != "" {
 		if e := gjson.GetBytes(raw, "extends"); e.Type == gjson.String && e.Str != "" {
 			idOffset := e.Index + len(`"`)
-			r.textBuf = append(
-				append(append(r.textBuf[:0], raw[:idOffset]...), r.idPrefix...),
-				raw[idOffset:]...,
-			)
+			r.textBuf = append(append(append(r.textBuf[:0], raw[:idOffset]...), r.idPrefix...), raw[idOffset:]...)
 			raw = r.textBuf
 		}
 	}
 	return slab.Bytes(raw)
 }
 
-// parseExperts parses the "experts" field.
 func (r *nativeReader) parseExperts(slab *Slab) *Experts {
 	s, e := &r.scanner, &Experts{}
 	fields := jsonrow.Members{Names: expertFields}
@@ -99,7 +93,7 @@ func (r *nativeReader) parseExperts(slab *Slab) *Experts {
 	return e
 }
 
-// parseHole reads one range of positions.
+// parseHole reads one pair [first, last+1] of [Experts].Holes.
 func (r *nativeReader) parseHole() (h [2]int32) {
 	s, n := &r.scanner, 0
 	for s.OpenArray("a list of pairs [first, last+1]"); s.More(); n++ {
@@ -114,7 +108,6 @@ func (r *nativeReader) parseHole() (h [2]int32) {
 	return h
 }
 
-// parseRecorded parses the "recorded" field.
 func (r *nativeReader) parseRecorded(slab *Slab) *Recorded {
 	s, rec := &r.scanner, slab.Recorded()
 	*rec = Recorded{StartMs: math.NaN(), FirstTokenMs: math.NaN(), EndMs: math.NaN()}

@@ -11,7 +11,7 @@ import (
 type nativeFiles struct {
 	headerByFile map[*Input]*Header
 	files        []*Input // files with a header, in order
-	mergedHeader Header   // fields common to all headers
+	mergedHeader Header   // the header of the trace as a whole
 	// prefixByDigest maps a source's digest to its id prefix. Two recordings may both have a task "s1",
 	// whereas the parts of one recording share their sessions.
 	prefixByDigest map[string]string
@@ -71,8 +71,8 @@ func (f *nativeFiles) addHeader(place Place, h *Header) error {
 	return nil
 }
 
-// idPrefix returns a file's id prefix: empty if all files have one source, and otherwise derived from
-// the number of the source's first file.
+// idPrefix returns the prefix of a file's ids. It is empty if all files have the same source. Otherwise it is "fileN:",
+// where N is the number of the first file from this file's source.
 func (f *nativeFiles) idPrefix(in *Input) string {
 	if len(f.prefixByDigest) < 2 {
 		return ""

@@ -39,23 +39,20 @@ func (r *nativeReader) fillTokens(row *nativeRow, t *Task, i int, slab *Slab) er
 
 	r.reusesTokens = r.reusesTokens || n.Keep > 0
 	n.InputTokens += n.Keep
-	n.Input = r.buildPrompt(r.contextOf(t, n.Extends, n.Keep, slab),
-		int(n.Keep), row, slab)
+	n.Input = r.buildPrompt(r.contextOf(t, n.Extends, n.Keep, slab), int(n.Keep), row, slab)
 	return nil
 }
 
-// checkKeep checks that from has at least as many tokens as row keeps.
+// checkKeep checks that parent, the node that row extends, is a call with at least as many tokens as row keeps, and
+// that the length of the new prompt fits an int32.
 func checkKeep(row *nativeRow, parent *Node) error {
 	keep, numNew := int64(row.node.Keep), int64(row.input.length)
 	switch available := int64(parent.InputTokens) + int64(parent.OutputTokens); {
 	case parent.Kind != LLM:
 		return row.place.Fault("input.extends", parent.ID, "a node of kind llm")
 	case keep > available:
-		return row.place.Fault(
-			"input.keep",
-			fmt.Sprint(keep),
-			fmt.Sprintf("at most %d, the input and output tokens of %s", available, parent.ID),
-		)
+		return row.place.Fault("input.keep", fmt.Sprint(keep),
+			fmt.Sprintf("at most %d, the input and output tokens of %s", available, parent.ID))
 	case keep+numNew > math.MaxInt32:
 		return row.place.Fault("input", fmt.Sprintf("%d + %d tokens", keep, numNew), "at most 2,147,483,647 tokens")
 	}
@@ -111,7 +108,7 @@ func extend(context *token.Seq, keep int, leaf *token.Seq, slab *Slab) *token.Se
 	return context.Extend(keep, leaf)
 }
 
-// blockIDScope returns the scope of a row's block ids.
+// blockIDScope returns the scope within which a row's block ids are valid, or 0 if they are global.
 func (r *nativeReader) blockIDScope(row *nativeRow) uint64 {
 	switch r.format.headerByFile[row.place.File].IDs {
 	case IDsFile:

@@ -57,7 +57,6 @@ func (r *nativeReader) Parse(line []byte, place Place, row *nativeRow, slab *Sla
 	return nil
 }
 
-// parseField reads one field of a node.
 func (r *nativeReader) parseField(name string, row *nativeRow, slab *Slab) {
 	s, n := &r.scanner, &row.node
 	switch name {
@@ -125,7 +124,7 @@ func (r *nativeReader) parseEnum(known []string) int {
 	return 0
 }
 
-// parseEdges parses a node's dependencies.
+// parseEdges parses the "after" field into row.edges and row.sourceIDs.
 func (r *nativeReader) parseEdges(row *nativeRow, slab *Slab) {
 	s := &r.scanner
 	r.edgeBuf, r.sourceBuf = r.edgeBuf[:0], r.sourceBuf[:0]
@@ -208,7 +207,8 @@ func (r *nativeReader) completeRow(fields *jsonrow.Members, row *nativeRow, slab
 	}
 }
 
-// setModel sets a call's model if the files name different models. Otherwise the header names it.
+// setModel gives a call without a model the one in its file's header, if the files name different models. Otherwise the
+// merged header names the model.
 func (r *nativeReader) setModel(row *nativeRow, slab *Slab) {
 	model := r.format.headerByFile[row.place.File].Model
 	if model == r.format.mergedHeader.Model {

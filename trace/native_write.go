@@ -75,7 +75,6 @@ func (w *Writer) Close() error { return w.close() }
 // Abort discards the file.
 func (w *Writer) Abort() error { return w.abort() }
 
-// writeHeader writes the header line.
 func (w *Writer) writeHeader() error {
 	h := &w.header
 	w.line.Begin()
@@ -116,8 +115,8 @@ func (w *Writer) writeHeader() error {
 // Write adds a task, one node per line.
 func (w *Writer) Write(t *Task) error { return w.WriteFilled(t, nil) }
 
-// WriteFilled is like [Writer.Write] for a task that is too large to hold with its content. Unless it
-// is nil, fill completes a copy of each node just before that is written.
+// WriteFilled is like [Writer.Write] for a task whose content is too large to hold in memory. If fill is not nil, it is
+// called to complete a copy of each node just before the copy is written.
 func (w *Writer) WriteFilled(t *Task, fill func(i int, n *Node) error) error {
 	clear(w.turnsBySession)
 	for i := range t.Nodes {
@@ -155,7 +154,6 @@ func refersOnlyBackward(n *Node, i int32) bool {
 	return n.Extends >= -1 && n.Extends < i
 }
 
-// writeNode writes the fields of a node.
 func (w *Writer) writeNode(t *Task, n *Node) {
 	details := n.Details
 	if details == nil {
@@ -226,7 +224,6 @@ func (w *Writer) writeTurn(n *Node) {
 	}
 }
 
-// writeEdges writes a node's dependencies.
 func (w *Writer) writeEdges(t *Task, n *Node) {
 	if len(n.After) == 0 {
 		return
@@ -281,10 +278,7 @@ func (w *Writer) writeExperts(e *Experts) {
 }
 
 func (w *Writer) writeRecorded(r *Recorded) {
-	if r == nil || (math.IsNaN(r.StartMs) &&
-		math.IsNaN(r.FirstTokenMs) &&
-		math.IsNaN(r.EndMs) &&
-		r.IDs == "") {
+	if r == nil || (math.IsNaN(r.StartMs) && math.IsNaN(r.FirstTokenMs) && math.IsNaN(r.EndMs) && r.IDs == "") {
 		return
 	}
 

@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// writeInput writes a call's "input" field.
 func (w *Writer) writeInput(t *Task, n *Node) {
 	w.line.Open("input", '{')
 	if n.Extends >= 0 {
@@ -67,12 +66,9 @@ func (w *Writer) writeNewTokens(t *Task, n *Node, numNew int) {
 
 // isPrivate reports whether a piece is unique to node n.
 func isPrivate(n *Node, piece token.Leaf) bool {
-	return piece.BlockIDs == nil &&
-		piece.Tokens == nil &&
-		piece.Stream == PrivatePrompt(n.ID, 0).Leaf().Stream
+	return piece.BlockIDs == nil && piece.Tokens == nil && piece.Stream == PrivatePrompt(n.ID, 0).Leaf().Stream
 }
 
-// writeTokenIDs writes token ids.
 func (w *Writer) writeTokenIDs(pieces []token.Leaf) {
 	ids := pieces[0].Tokens
 	for _, p := range pieces[1:] {
@@ -130,7 +126,6 @@ func (w *Writer) scopedIDs(leaf *token.Leaf, session string) []uint64 {
 	return ids
 }
 
-// writeOutput writes a call's "output" field.
 func (w *Writer) writeOutput(n *Node, finish string) {
 	w.line.Open("output", '{')
 	var leaf token.Leaf
@@ -148,8 +143,7 @@ func (w *Writer) writeOutput(n *Node, finish string) {
 	case len(leaf.BlockIDs) == 1 && leaf.Length == int(n.OutputTokens):
 		w.line.Int("length", int64(n.OutputTokens))
 		jsonrow.List(&w.line, "hash_ids", leaf.BlockIDs)
-	case leaf.BlockIDs != nil ||
-		(n.Output != nil && leaf.Stream != Generated(n.ID, 0).Leaf().Stream):
+	case leaf.BlockIDs != nil || (n.Output != nil && leaf.Stream != Generated(n.ID, 0).Leaf().Stream):
 		w.line.Refuse("the output has tokens of another node")
 	default:
 		w.line.Int("length", int64(n.OutputTokens))

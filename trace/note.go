@@ -7,19 +7,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 )
 
-// Note is a remark of a reader, with what decides its weight. [Report].Notes holds the texts alone.
+// Note is a reader's remark to the user, with the attributes that say how important it is. [Report].Notes holds only
+// the texts.
 type Note struct {
 	Text string
 	Code string // names a note that programs act on, or is ""
-	// Minor says that it decides no result, and OnArrivals that it matters only if tasks start at their
-	// recorded times.
+	// Minor means that the note affects no result, and OnArrivals that it matters only if tasks start at their recorded
+	// times.
 	Minor, OnArrivals bool
-	Rows              *int // the rows or calls that it is about, if it counts them
+	Rows              *int // number of rows or calls affected; nil if not counted
 	// Advice is the part of Text that names a flag to set, with the flag's key.
 	Advice advice.Advice
 }
 
-// AddNote adds a note, unless the report has it. Its rows add up.
+// AddNote adds a note. If the report already has the same text, the note is not repeated, and the row counts are
+// summed.
 func (r *Report) AddNote(n Note) {
 	if n.Rows != nil {
 		r.NoteOnRows(*n.Rows, n.Text)
@@ -42,7 +44,7 @@ func (r *Report) AddNote(n Note) {
 	}
 }
 
-// AllNotes returns the notes in their order, also those that were written to the report's fields directly.
+// AllNotes returns the notes in order, including any that were appended directly to the report's fields.
 func (r *Report) AllNotes() (notes []Note) {
 	for _, text := range r.Notes {
 		n := Note{

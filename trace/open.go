@@ -62,7 +62,8 @@ func OpenRows[R any](inputs []*Input, format RowFormat[R]) (Trace, error) {
 	return t, t.fillHeaderAndReport(pass, counter)
 }
 
-// readFileHeader reads the header of a file.
+// readFileHeader decides how a file is split into rows, and passes the first row to the format, which may take it as a
+// header.
 func (t *rowTrace[R]) readFileHeader(in *Input) error {
 	if err := t.chooseCut(in); err != nil {
 		return err
@@ -93,7 +94,6 @@ func (t *rowTrace[R]) readFileHeader(in *Input) error {
 	return err
 }
 
-// fillHeaderAndReport fills in header and report.
 func (t *rowTrace[R]) fillHeaderAndReport(pass *validationPass[R], counter *taskCounter[R]) error {
 	t.header = Header{
 		Format: t.format.Name(),
@@ -156,8 +156,8 @@ func newTaskCounter[R any](reader RowReader[R]) *taskCounter[R] {
 	return &taskCounter[R]{reader: reader, report: Report{Independent: true}}
 }
 
-// checkAndCount counts the task built from group. It returns false if building failed with err or an id is
-// duplicated.
+// checkAndCount counts the task built from group. err is the error from building it. If err is set, a call is too long
+// or an id is duplicated, it records a fault instead and returns false.
 func (c *taskCounter[R]) checkAndCount(t *Task, err error, group *rowGroup[R]) bool {
 	if err == nil {
 		err = checkLengths(t, group.places)
@@ -173,15 +173,13 @@ func (c *taskCounter[R]) checkAndCount(t *Task, err error, group *rowGroup[R]) b
 	c.countTask(t)
 	for i := range t.Nodes {
 		if d := t.Nodes[i].Details; d != nil && d.DPRank != nil && *d.DPRank > c.report.MaxDPRank {
-			c.report.MaxDPRank, c.report.MaxDPRankAt =
-				*d.DPRank,
-				placeOf(&t.Nodes[i], group.places).String()
+			c.report.MaxDPRank, c.report.MaxDPRankAt = *d.DPRank, placeOf(&t.Nodes[i], group.places).String()
 		}
 	}
 	return true
 }
 
-// checkLengths rejects a call that no model can have served. A run needs memory for each token.
+// checkLengths rejects a call that is longer than any model's context, because a run needs memory for each token.
 func checkLengths(t *Task, places []rowPosition) error {
 	for i := range t.Nodes {
 		switch n := &t.Nodes[i]; {
@@ -194,7 +192,8 @@ func checkLengths(t *Task, places []rowPosition) error {
 	return nil
 }
 
-// noteExtraChoices notes the calls of a task whose parameter n asked for more choices than the one that they hold.
+// noteExtraChoices counts and notes the calls whose parameter n asked for several outputs. A trace holds only the first
+// output of each.
 func (r *Report) noteExtraChoices(t *Task) {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
@@ -218,7 +217,6 @@ func (r *Report) noteExtraChoices(t *Task) {
 	}
 }
 
-// countTask adds a task to the report.
 func (c *taskCounter[R]) countTask(t *Task) {
 	report := &c.report
 	report.Tasks++
@@ -251,7 +249,6 @@ func (c *taskCounter[R]) countTask(t *Task) {
 	}
 }
 
-// tooManyTokens returns the error for an input or an output that is too long.
 func tooManyTokens(place Place, part string, numTokens int32) *Fault {
 	message := usererr.Invalid("the "+part, numTokens, jsonrow.WantFewerTokens)
 	return place.Fault(part+" tokens", fmt.Sprint(numTokens), jsonrow.WantFewerTokens).Worded(message)

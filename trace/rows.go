@@ -23,8 +23,8 @@ type RowFormat[R any] interface {
 
 // RowReader reads the rows of one pass. It is used by one goroutine.
 type RowReader[R any] interface {
-	// Parse reads a row into *row, which starts zeroed. It must copy anything it keeps of line to
-	// the slab. It returns nil, a *[Fault], or [LeaveOut].
+	// Parse reads a row into *row, which starts zeroed. Any part of line that it keeps must be copied to the slab. It
+	// returns nil, a *[Fault], a *[Refusal] for several faults, [ErrNoRow], or the result of [LeaveOut].
 	Parse(line []byte, place Place, row *R, slab *Slab) error
 	// Label returns a row's task and time.
 	Label(row *R) Label

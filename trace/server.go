@@ -38,7 +38,6 @@ type Drafts struct {
 	Outputs  int64  `json:"output_tokens"`
 }
 
-// readDrafts parses the header's "drafts" field.
 func readDrafts(s *jsonrow.Scanner) (d *Drafts) {
 	if raw := s.Raw(); json.Unmarshal(raw, &d) != nil || (d != nil && min(d.Accepted, d.Outputs) < 0) {
 		s.Fail("", jsonrow.Excerpt(raw), "an object with server, and the counts accepted_tokens and output_tokens")
@@ -55,7 +54,6 @@ func (d *Drafts) toJSON() json.RawMessage {
 	return text
 }
 
-// readServer parses the header's "server" field.
 func readServer(s *jsonrow.Scanner) (server *Server) {
 	if raw := s.Raw(); json.Unmarshal(raw, &server) != nil {
 		s.Fail("", jsonrow.Excerpt(raw),

@@ -120,8 +120,8 @@ type arena[T any] struct {
 	used  int
 }
 
-// alloc allocates n zeroed elements from chunks of the given size. Large requests get their own
-// allocation.
+// alloc allocates n zeroed elements from chunks of the given size. A large request that does not fit gets its own
+// allocation, unless recycle is set: then the chunk grows, so that later tasks can reuse it.
 func (a *arena[T]) alloc(n, chunkSize int, recycle bool) []T {
 	if a.used+n > len(a.chunk) {
 		switch {

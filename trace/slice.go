@@ -89,7 +89,7 @@ func Redact(src Source) Source { return redactedSource{src, map[string]string{""
 
 type redactedSource struct {
 	src              Source
-	numberByInstance map[string]string // the number that stands for each name, which may be an address
+	numberByInstance map[string]string // replaces each instance name, which may be an address
 }
 
 func (s redactedSource) Next() (*Task, error) {

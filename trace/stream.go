@@ -108,7 +108,6 @@ func (s *indexedStream[R]) next(t *Task) error {
 	return s.reader.Build(g.rows, t, s.slab)
 }
 
-// loadRows reads the rows of task i.
 func (s *indexedStream[R]) loadRows(i int) (*rowGroup[R], error) {
 	if s.recycle {
 		s.slab.reset()

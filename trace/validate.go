@@ -25,7 +25,6 @@ type validationPass[R any] struct {
 	unsorted  bool                // tasks are not in release order
 }
 
-// validate checks all rows.
 func (t *rowTrace[R]) validate() (*validationPass[R], error) {
 	pass := &validationPass[R]{
 		taskCounter: newTaskCounter(t.format.NewReader()),
@@ -63,7 +62,7 @@ func (t *rowTrace[R]) validate() (*validationPass[R], error) {
 // needsIndex reports whether tasks need grouping or sorting.
 func (p *validationPass[R]) needsIndex() bool { return p.scattered || p.unsorted }
 
-// validateFile checks the rows of one file.
+// validateFile checks the rows of one file, and sets the file's digest and firstMs.
 func (p *validationPass[R]) validateFile(in *Input) error {
 	sum := sha256.New()
 	walker, err := newFileWalker(in, p.reader, p, true, sum)
@@ -112,7 +111,7 @@ func (p *validationPass[R]) startTask(l *Label) {
 	p.seenTasks[id] = struct{}{}
 }
 
-// validateTask builds the task of the group that w has read.
+// validateTask builds, checks and counts the task of the group that w has read. releaseMs is -Inf for an untimed task.
 func (p *validationPass[R]) validateTask(w *fileWalker[R]) (releaseMs float64, ok bool) {
 	p.task = Task{}
 	if !p.checkAndCount(&p.task, w.buildTask(&p.task), &w.group) {
@@ -139,7 +138,6 @@ func (p *validationPass[R]) onSkippedRow(reason string) error {
 	return nil
 }
 
-// allLeftOutError is the error for a trace whose rows were all left out.
 func allLeftOutError(leftOut []LeftOut) *usererr.Error {
 	var reasons []string
 	for _, l := range leftOut {

@@ -182,7 +182,6 @@ func (w *fileWalker[R]) reportUnusedRow(err error) error {
 	return err
 }
 
-// buildTask assembles the task of the current group.
 func (w *fileWalker[R]) buildTask(t *Task) error {
 	return w.reader.Build(w.group.rows, t, w.slabs[0])
 }

@@ -10,7 +10,7 @@ import (
 // Makespans holds how long each task of a trace takes, in ms.
 type Makespans map[string]float64
 
-// Of returns the makespan of a task, or of the one that it repeats. It is NaN if unknown.
+// Of returns the makespan of a task, or of its original if the task is a copy from a later round. It is NaN if unknown.
 func (m Makespans) Of(task string) float64 {
 	if ms, ok := m[task]; ok {
 		return ms
@@ -65,8 +65,8 @@ func (r *makespanRecorder) recordStart(atMs float64) {
 	}
 }
 
-// recordSkip records that a gap was cut out of a pause that began at sinceMs. Only the part of the gap that the run
-// under load would have waited for, which ends r.capMs into the pause, counts in the makespan.
+// recordSkip records that a gap was cut out of a pause that began at sinceMs. The run under load would have waited for
+// the first r.capMs of the pause, so the part of the gap within that time counts in the makespan.
 func (r *makespanRecorder) recordSkip(sinceMs float64, gap idleGap) {
 	if r != nil {
 		r.skippedMs += min(gap.toMs, sinceMs+r.capMs) - gap.fromMs

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// The speed that is assumed for a call whose duration was not recorded. It only decides where users
-// start and how long they are measured.
+// The speed that is assumed for a call whose duration was not recorded. It serves estimates, such as where users start
+// and how long they are measured, and never sets the duration of a call in the run.
 const (
 	assumedPromptTokenMs = 0.05
 	assumedOutputTokenMs = 25
@@ -50,9 +50,7 @@ func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 		endMs = max(endMs, span.StartMs+span.Ms)
 	}
 
-	slices.SortStableFunc(calls, func(a, b metrics.Span) int {
-		return cmp.Compare(a.StartMs, b.StartMs)
-	})
+	slices.SortStableFunc(calls, func(a, b metrics.Span) int { return cmp.Compare(a.StartMs, b.StartMs) })
 	capped.durationMs = endMs
 
 	// Walk the pauses between the calls. idleSinceMs is when all earlier calls have ended, and an empty call at the
@@ -79,7 +77,7 @@ func expectedMs(n *trace.Node) float64 {
 		float64(assumedOutputTokenMs*float64(max(1, n.OutputTokens)))
 }
 
-// toUncappedMs converts a time since the task's start with the cap to the same moment in c.uncapped.
+// toUncappedMs converts a time on the capped timeline, counted from the task's start, to the same moment in c.uncapped.
 func (c *cappedTimeline) toUncappedMs(ms float64) float64 {
 	for _, gap := range c.removedGaps {
 		if ms >= gap.fromMs {

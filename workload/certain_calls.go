@@ -42,11 +42,7 @@ func releasedCallIDs(callMs float64, t trace.Trace, s Settings, limit *int) (map
 		nowMs := driver.Next()
 		if len(inFlight) > 0 && inFlight[0].endMs <= nowMs {
 			nowMs = inFlight[0].endMs
-			driver.Done(
-				inFlight[0].row,
-				Outcome{Status: metrics.Completed, OutputTokens: inFlight[0].tokens},
-				nowMs,
-			)
+			driver.Done(inFlight[0].row, Outcome{Status: metrics.Completed, OutputTokens: inFlight[0].tokens}, nowMs)
 			inFlight = inFlight[1:]
 		} else if math.IsInf(nowMs, 1) {
 			break

@@ -23,19 +23,20 @@ func Check(t trace.Trace, s Settings) error {
 		return usererr.New("the trace has %s calls, but a run takes at most 2,147,483,647",
 			human.Count(float64(report.Calls))).
 			Remedy("Cut out a part of it with reprise trace slice.")
-	case s.Mode == ModeTrace && report.Untimed > 0 && (report.Tasks > 1 || s.scaleFactor() != 1): // a single task starts at once
+	case s.Mode == ModeTrace && report.Untimed > 0 && (report.Tasks > 1 || s.scaleFactor() != 1): // a lone task starts at 0
 		return untimedError(t)
 	case s.Mode == ModeTrace && s.lastArrivalMs(report) > trace.MaxMs:
 		return arrivesTooLateError("arrival.speedup", s.Speedup, s.lastArrivalMs(report))
 	case s.Mode == ModeTrace && s.Turns == TurnsRecorded:
 		return checkRecordedStarts(t)
-	case s.Speedup < 1, strings.Contains(s.Tools+s.Think, ":"): // these may lengthen pauses; ":" is in scaled:X and fixed:MS
+	case s.Speedup < 1, strings.Contains(s.Tools+s.Think, ":"):
+		// These settings may lengthen pauses. The colon occurs in scaled:FACTOR and fixed:MS.
 		return checkPauses(t, s)
 	}
 	return nil
 }
 
-// arrivesTooLateError blames the setting that delays the last task to lastStartMs, beyond the longest run.
+// arrivesTooLateError returns the error for a setting that delays the last task beyond the longest possible run.
 func arrivesTooLateError(field string, value, lastArrivalMs float64) error {
 	tooLate := usererr.New("%s is %v, so the last task would arrive at %v ms, beyond the limit of %g ms",
 		usererr.This, value, lastArrivalMs, float64(trace.MaxMs))
@@ -95,7 +96,7 @@ func checkPauses(t trace.Trace, s Settings) error {
 	return nil
 }
 
-// checkRecordedStarts reads a trace and rejects calls without a recorded start.
+// checkRecordedStarts reads the whole trace, and rejects it if a call with dependencies has no recorded start.
 func checkRecordedStarts(t trace.Trace) error {
 	var first trace.Node
 	numMissing := 0
@@ -187,7 +188,7 @@ func (p dependencyPath) String() string {
 	return text
 }
 
-// findPath returns a dependency path from a node to goal, or nil. seen marks visited nodes.
+// findPath returns a dependency path from a node to goal, or nil.
 func findPath(t *trace.Task, from, goal int32, seen []bool) dependencyPath {
 	switch {
 	case from < 0 || int(from) >= len(t.Nodes) || seen[from]:

@@ -8,8 +8,9 @@ import (
 )
 
 // CopyFindings returns the warnings for a run that repeats or multiplies the tasks of t. The warnings say where copies
-// of a task may behave differently from more real users, above all in the prefixes that they share. Guessed tasks
-// get a warning under any load that gives them new start times, since that separates the parts of a job.
+// of a task may behave differently from additional real users, above all in the prefixes that they share. If the
+// recorder had to guess which calls form a task, a closed loop or sampled arrivals get a warning too, because new start
+// times separate the parts of a job.
 func CopyFindings(t trace.Trace, s Settings) (findings metrics.Findings, err error) {
 	repeats := s.Users != nil || s.Profile != nil
 	scalesUp := s.scaleFactor() > 1 && (s.Mode == ModeTrace || s.Capped())
@@ -55,7 +56,7 @@ func addReuseFinding(t trace.Trace, s Settings, findings *metrics.Findings) (err
 
 	rates, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
 	// These are prefix cache hit rates, so 1 − rate is the fraction of the prompt tokens that is computed. Explained is
-	// the gain from preambles that several users had, which more real users would get too.
+	// the gain from preambles that several recorded users had in common. Additional real users would get that gain too.
 	expected := rates.Recorded + rates.Explained
 	isFarMore := rates.Copied-expected >= 0.1 && 1-rates.Copied < (1-expected)/2
 	if err != nil || !isFarMore {

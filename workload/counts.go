@@ -23,15 +23,15 @@ type Counts struct {
 	InTrace  int // includes the priming calls, and every round of a profile that has begun
 	Offered  int // released
 	InFlight int // released and not ended
-	Tasks    int // started, without those that prime a snapshot
+	Tasks    int // started, not counting tasks of priming calls
 	Skipped  int // will not be released because a call of their task failed
 }
 
 // Counts returns the current counts.
 func (d *Driver) Counts() Counts { return d.counts }
 
-// NotReleased counts the unreleased calls by reason. Once a run has drained or stopped, these and the
-// offered calls add up to InTrace.
+// NotReleased counts the unreleased calls by reason. Once a run has drained or stopped, the unreleased and the offered
+// calls add up to InTrace.
 func (d *Driver) NotReleased() map[Reason]int64 {
 	byReason := map[Reason]int64{}
 	if d.counts.Skipped > 0 {

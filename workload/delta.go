@@ -34,8 +34,8 @@ func (r *taskRun) rebuildNextPrompt(i, emitted int32) {
 	}
 	next := &later[k]
 
-	// The next prompt starts with Keep tokens of the context of the call that it Extends: that call's prompt, and then
-	// some of its output. Only such a prompt is rebuilt, from the shorter context and its own added tokens.
+	// A prompt that extends this call starts with next.Keep tokens of its context: the call's prompt, and then some of
+	// its output. Only such a prompt is rebuilt, from the shorter context and its own added tokens.
 	keptOutput := next.Keep - r.originalTask.Nodes[i].InputTokens
 	if next.Extends != i || keptOutput < 0 {
 		return

@@ -18,10 +18,10 @@
 //
 // The driver reads one task ahead. Its start policy says when that task starts: at its recorded time
 // (an open loop), or when a slot is free (a closed loop). A started task is a taskRun, which counts the
-// open dependencies of each node. Tools and waits have known durations, so they only move the times of
-// the nodes behind them. A call whose dependencies are met enters one queue that all tasks share,
+// unmet dependencies of each node. Tools and waits have known durations, so they only move the times of
+// the nodes after them. A call whose dependencies are met enters one queue that all tasks share,
 // ordered by due time. Release moves the due calls from there to the calls in flight, and Done fires
-// their edges. A task of a single call skips the taskRun and the queue.
+// their edges. A task of a single call usually skips the taskRun and the queue.
 //
 // These hold between any two calls of a method:
 //   - Each call of the trace is in one state: not started, waiting, in flight, ended, skipped after a

@@ -44,7 +44,8 @@ func (h *callHeap) pop() queuedCall {
 // usually pushed last and are due late, so they lie near the end of the heap, where the search begins.
 func (h callHeap) bringForward(run *taskRun, gap idleGap) {
 	var indexes []int
-	for i := len(h) - 1; len(indexes) < max(1, run.numQueued); i-- { // a task in its last pause has one uncounted entry
+	// numQueued does not count the entry that ends a task's last pause, so look for at least one entry.
+	for i := len(h) - 1; len(indexes) < max(1, run.numQueued); i-- {
 		if h[i].run == run {
 			indexes = append(indexes, i)
 		}
@@ -58,7 +59,6 @@ func (h callHeap) bringForward(run *taskRun, gap idleGap) {
 	}
 }
 
-// removeAll removes the elements for which shouldRemove is true.
 func (h *callHeap) removeAll(shouldRemove func(queuedCall) bool) {
 	s := *h
 	*h = s[:0]

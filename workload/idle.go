@@ -46,14 +46,14 @@ func (g idleGap) shiftedMs(ms float64) float64 {
 	return g.fromMs + max(0, ms-g.toMs)
 }
 
-// capTaskIdle applies the cap for tasks to a task run that has had no call in flight since sinceMs: whatever the task
-// does next is moved to at most one cap after that time.
+// capTaskIdle applies [IdleCaps].TaskS to a task run if it has had no call in flight since sinceMs. The task's next
+// call, or its end, is moved earlier so that the pause is no longer than the cap.
 func (d *Driver) capTaskIdle(run *taskRun, sinceMs float64) {
 	if d.idleCaps == nil || d.isHalted() || run.numRunning > 0 {
 		return
 	}
 
-	// Only tools or waits are left. Their end is queued like a call, so that both caps can move it.
+	// If only tools or waits are left, queue their end like a call, so that both caps can move it.
 	if run.isFinished() && run.endMs > sinceMs {
 		d.queue.push(queuedCall{atMs: run.endMs, taskPosition: run.position, run: run, node: none})
 		run.unreleasedNodes++
@@ -86,8 +86,8 @@ func (r *taskRun) nextDueMs() float64 {
 	return ms
 }
 
-// capGlobalIdle applies the global cap: while nothing is in flight, it moves all tasks forward so that the first queued
-// call is due at most one cap after the last call ended. It reports whether it moved them.
+// capGlobalIdle applies [IdleCaps].GlobalS. If nothing is in flight, it moves all tasks earlier, so that the time from
+// the end of the last call to the first queued call is no longer than the cap. It returns true if it moved them.
 func (d *Driver) capGlobalIdle() bool {
 	if d.idleCaps == nil || d.numRunning > 0 || len(d.queue) == 0 {
 		return false
@@ -101,7 +101,7 @@ func (d *Driver) capGlobalIdle() bool {
 	return true
 }
 
-// removeGapFromAll removes a gap from all tasks.
+// removeGapFromAll removes a gap from each task that has an entry in the queue.
 func (d *Driver) removeGapFromAll(gap idleGap) {
 	d.countShift(gap, nil)
 

@@ -26,7 +26,7 @@ func (c *sentCall) isTool() bool {
 	return c.run != nil && c.run.task.Nodes[c.node].Kind != trace.LLM
 }
 
-// add opens the next row.
+// add stores a call under the next row, and returns that row.
 func (c *inFlightCalls) add(call sentCall) int32 {
 	if int(c.nextRow-c.firstRow) == len(c.ring) {
 		c.grow()
@@ -46,7 +46,6 @@ func (c *inFlightCalls) get(row int32) *sentCall {
 	return c.entry(row)
 }
 
-// remove closes a row in flight.
 func (c *inFlightCalls) remove(row int32) {
 	*c.get(row) = sentCall{}
 	for c.firstRow < c.nextRow && !c.entry(c.firstRow).isInFlight {

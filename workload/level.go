@@ -4,7 +4,7 @@ import "math"
 
 // A run builds its load up at the start and lets it fall at the end, so the calls of a short run meet less load than
 // was asked for. The level is the fraction of the requested load that was present while the measured calls ran. It is
-// near 1 if the start and the end are short beside the rest. [callAges] measures it in an open loop, and
+// near 1 if the start and the end are short compared with the rest. [callAges] measures it in an open loop, and
 // [slotOccupancy] in a closed loop (docs/design/loads.md, "A reached load").
 
 // callAges records how old the tasks of an open loop were when each of their calls was sent and ended. A task's age is
@@ -12,12 +12,12 @@ import "math"
 // bursts the arrivals have.
 type callAges struct{ atSend, atEnd histogram }
 
-// histogram holds times in bins that grow by an eighth. Its sums are whole microseconds, so the order
+// histogram holds times in logarithmic bins, eight for each power of two. Its sums are whole microseconds, so the order
 // in which calls end does not change them.
 type histogram []struct{ count, us float64 }
 
 func (h *histogram) add(ms float64) {
-	// A float's exponent and the first 3 of its 52 mantissa bits number the bins, eight for each power of two.
+	// The bin's number is the float's exponent, followed by the first 3 of its 52 mantissa bits.
 	const droppedBits = 52 - 3
 	us := math.Round(max(0, ms) * 1000)
 	bin := int(math.Float64bits(1+us)>>droppedBits - math.Float64bits(1)>>droppedBits)
@@ -29,7 +29,8 @@ func (h *histogram) add(ms float64) {
 	(*h)[bin].us += us
 }
 
-// cappedSumUs returns the sum of the times, each cut to a finite limit.
+// cappedSumUs returns the sum of the times, each capped at limitMs, which must be finite. The times in a bin count as
+// equal to their mean.
 func (h histogram) cappedSumUs(limitMs float64) (us float64) {
 	for _, bin := range h {
 		us += min(bin.us, float64(bin.count*float64(limitMs*1000)))
@@ -108,8 +109,7 @@ type occupancyPeriod struct {
 	callMs       float64 // the calls in flight, integrated over the period
 }
 
-// advance records the time from the last event to toMs, with the numbers of open tasks and of calls in flight during
-// it.
+// advance records the period from the last event to toMs, with its numbers of running tasks and of calls in flight.
 func (o *slotOccupancy) advance(toMs float64, tasks, calls int) {
 	if !(toMs > o.nowMs) {
 		return

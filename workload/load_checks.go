@@ -17,7 +17,7 @@ import (
 // while the measured calls ran (level.go).
 const minLevel = 0.75
 
-// Asked returns the load that the run is to offer, without anything that only the run can show.
+// Asked returns the requested load. The fields that depend on the results of the run are left for [Driver.Describe].
 func (d *Driver) Asked() *metrics.Load {
 	settings := &d.loadMeter.settings
 	load := &metrics.Load{Scale: settings.scaleFactor(), Speedup: d.speedup}
@@ -33,12 +33,11 @@ func (d *Driver) Asked() *metrics.Load {
 	return load
 }
 
-// tasksAreSingleCalls reports whether each task of the trace is one call.
 func (m *loadMeter) tasksAreSingleCalls() bool {
 	return m.driver.trace.Report().Calls == m.driver.trace.Report().Tasks
 }
 
-// taskNoun returns the noun for a task of the trace.
+// taskNoun returns what findings call a task of this trace.
 func (m *loadMeter) taskNoun() string { return human.Task(m.tasksAreSingleCalls()) }
 
 // Describe sets the Load in the summary of a run that has ended. If that load is not the one that was asked for, it
@@ -69,7 +68,9 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 	case meter.closedLoopSlots() != nil:
 		shortfalls = meter.checkClosedLoop(load, summary)
 		summary.Findings.Join(meter.checkDrain(load, summary)...)
-		if meter.isStaggered() && summary.Tasks != nil && variesLittle(&meter.outputTokens) { // clients that started apart may fall into step
+
+		// Clients that started apart may become synchronized.
+		if meter.isStaggered() && summary.Tasks != nil && variesLittle(&meter.outputTokens) {
 			summary.Findings.Join(meter.checkLockStep(summary)...)
 		}
 	default:
@@ -92,7 +93,7 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 	}
 }
 
-// reportEmptyWindow sets the level of a run that ended during its warm-up, and says so.
+// reportEmptyWindow sets the level to 0 and returns a finding, for a run that ended during its warm-up.
 func (m *loadMeter) reportEmptyWindow(load *metrics.Load) (findings metrics.Findings) {
 	load.Level = 0
 	remedy := "shorten the warm-up, or let the run last longer"
@@ -136,10 +137,7 @@ func (m *loadMeter) checkClosedLoop(load *metrics.Load, summary *metrics.Summary
 	if math.IsNaN(toMs) {
 		toMs = math.Inf(1)
 	}
-	load.Level = min(
-		m.occupancy.level(slots, summary.Measured.StartMs, toMs),
-		float64(used)/float64(slots),
-	)
+	load.Level = min(m.occupancy.level(slots, summary.Measured.StartMs, toMs), float64(used)/float64(slots))
 
 	switch {
 	case used < slots:
@@ -182,7 +180,7 @@ func (m *loadMeter) fillAdvice(slots int) string {
 		return "raise --limit, which ended the run"
 	case d.profile != nil || d.stopReason != "":
 		return "let the run last longer"
-	case report.Independent && report.LastMs > report.FirstMs: // a log may not show what one user does
+	case report.Independent && report.LastMs > report.FirstMs: // checkRepeatable rejects --users for such a log
 		return "the trace ran out, and --duration repeats it"
 	}
 	return fmt.Sprintf("the trace ran out; --users %d repeats it in a steady state, and --duration for a fixed time",
@@ -193,14 +191,12 @@ func (m *loadMeter) fillAdvice(slots int) string {
 func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings metrics.Findings) {
 	driver := m.driver
 	const minBurstCalls = 5
-	burstCalls := m.burstCalls                                       // calls whose long pauses the idle cap ended at the same instant
+	burstCalls := m.burstCalls                                       // calls whose pauses the idle cap ended together
 	isBurst := burstCalls >= minBurstCalls && 20*burstCalls >= slots // at least 5 % of the slots
 	if isBurst && summary.Measured.Contains(m.burstMs()) {
 		findings.Add("not_steady",
 			"%d requests of the %d clients arrived in one burst, %s after the start, because the limit on think times ended their pauses together: %s.",
-			burstCalls,
-			slots,
-			human.Duration(capMs(driver.idleCaps.TaskS)),
+			burstCalls, slots, human.Duration(capMs(driver.idleCaps.TaskS)),
 			advice.On("arrival.users", "--users %d has no such burst", slots))
 	}
 
@@ -234,22 +230,19 @@ func (m *loadMeter) checkProfile(slots int, summary *metrics.Summary) (findings 
 	case taskMs > 1.5*taskSummary.Makespan.Mean:
 		findings.Add("not_steady",
 			"The mean time of %s counts only the short %ss, since each of the %d clients finishes only one every %s: %s.",
-			human.Duration(taskSummary.Makespan.Mean), m.taskNoun(),
-			slots, human.Duration(taskMs), remedy(taskMs))
+			human.Duration(taskSummary.Makespan.Mean), m.taskNoun(), slots, human.Duration(taskMs), remedy(taskMs))
 	case startsTogether && slots > 1 && durationMs < 2*taskSummary.Makespan.Mean:
 		findings.Add("not_steady",
 			"The run lasted only %s and a %s takes %s, so those that started together were still synchronized: %s.",
-			human.Duration(durationMs),
-			m.taskNoun(),
-			human.Duration(taskSummary.Makespan.Mean),
+			human.Duration(durationMs), m.taskNoun(), human.Duration(taskSummary.Makespan.Mean),
 			remedy(taskSummary.Makespan.Mean))
 	}
 	return findings
 }
 
 // checkOpenLoop sets the level of an open loop, and returns the findings that say why the load was not reached, if any.
-// A burst gets none, because it has no rate to sustain. Nor does a queue that keeps growing or a long wait for a slot,
-// because the fleet causes those, and not the workload.
+// A burst gets no finding, because it has no rate to sustain. A queue that keeps growing or a long wait for a slot gets
+// none either, because the cause is the fleet and not the workload.
 func (m *loadMeter) checkOpenLoop(load *metrics.Load, summary *metrics.Summary) (findings metrics.Findings) {
 	d := m.driver
 	window := &summary.Measured
@@ -264,7 +257,8 @@ func (m *loadMeter) checkOpenLoop(load *metrics.Load, summary *metrics.Summary) 
 	}
 
 	spanMs := m.lastStartMs - m.firstStartMs
-	sentFraction := min(1, float64(d.counts.Offered+d.counts.Skipped)/float64(m.startedTaskCalls)) // below 1 if a limit cut tasks short
+	// sentFraction is below 1 if a limit cut tasks short.
+	sentFraction := min(1, float64(d.counts.Offered+d.counts.Skipped)/float64(m.startedTaskCalls))
 	load.Level = sentFraction * m.ages.level(spanMs, max(0, window.StartMs-m.firstStartMs), window.EndMs-m.firstStartMs)
 	if saturated := summary.Saturation.State; saturated != nil && *saturated {
 		return findings
@@ -277,8 +271,7 @@ func (m *loadMeter) checkOpenLoop(load *metrics.Load, summary *metrics.Summary) 
 		if load.Rate != nil && actualRate < minLevel**load.Rate && !queuesForSlots {
 			findings.Add("load_not_reached",
 				"The %s are too few to average out, and arrived at only %s per second: %s.",
-				human.Plural(load.Tasks, m.taskNoun()),
-				human.Short(actualRate),
+				human.Plural(load.Tasks, m.taskNoun()), human.Short(actualRate),
 				m.advise(m.sustainAdvice(spanMs, 2*spanMs)))
 		}
 		return findings
@@ -293,8 +286,7 @@ func (m *loadMeter) checkOpenLoop(load *metrics.Load, summary *metrics.Summary) 
 	}
 	findings.Add("load_not_reached",
 		"The %s started within %s, but one goes on for up to %s, so the load reached only %.0f %% of its steady-state level: %s.",
-		human.Plural(load.Tasks, m.taskNoun()), human.Duration(spanMs),
-		human.Duration(buildUpMs), 100*load.Level,
+		human.Plural(load.Tasks, m.taskNoun()), human.Duration(spanMs), human.Duration(buildUpMs), 100*load.Level,
 		m.advise(m.sustainAdvice(spanMs, buildUpMs)))
 	return findings
 }
@@ -315,11 +307,11 @@ func (m *loadMeter) sustainAdvice(spanMs, buildUpMs float64) string {
 	case m.driver.maxStartMs < needMs:
 		remedy = "raise --duration, which ended the arrivals, to at least " + human.Duration(needMs)
 	case settings.Rate != nil && spanMs > 0 && !settings.Capped():
-		const enoughRequests = 500 // to meet the bursts that chance makes
+		const enoughRequests = 500 // enough for random bursts to occur
 		report := m.driver.trace.Report()
 
-		// Multiplying the scale and dividing the rate by one factor keeps the total rate, and makes the arrivals last
-		// longer by that factor. Find the smallest power of two that suffices.
+		// Multiplying the scale and dividing the rate by the same factor keeps the total rate, and makes the arrivals
+		// last longer by that factor. Find the smallest power of two that suffices.
 		factor := 2.0
 		for factor*spanMs < needMs || (report.Independent && factor*float64(report.Tasks) < enoughRequests) {
 			factor *= 2
@@ -336,8 +328,8 @@ func (m *loadMeter) sustainAdvice(spanMs, buildUpMs float64) string {
 	return remedy + ", or keep a constant number of users active with --users N"
 }
 
-// advise attaches a remedy to the setting that it concerns. A trace of single calls (Independent) reaches its load with
-// more copies, and a trace with longer tasks with a number of users.
+// advise attaches a remedy to the setting that it concerns. A trace of single calls (Independent) reaches its load
+// through arrival.scale, and a trace with longer tasks through arrival.users.
 func (m *loadMeter) advise(remedy string) advice.Advice {
 	if m.driver.trace.Report().Independent {
 		return advice.On("arrival.scale", "%s", remedy)

@@ -33,11 +33,11 @@ func variesLittle(outputs *metrics.Moments) bool {
 func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Findings) {
 	const (
 		nearFraction = 0.02 // of the task time
-		minPairs     = 5    // pairs that chance would give, so that their count means something
+		minPairs     = 5    // with fewer expected pairs, the count is too noisy
 	)
 
-	// similarStartsMs holds the start times of the similar tasks. Each of the other slots starts one task per task
-	// time, so the chance that it starts one just before a given start equals nearFraction.
+	// Each of the other slots starts one task per task time, so the chance that it starts one just before a given start
+	// equals nearFraction.
 	starts := slices.DeleteFunc(slices.Clone(m.similarStartsMs), func(ms float64) bool {
 		return !summary.Measured.Contains(ms)
 	})
@@ -73,7 +73,8 @@ func (m *loadMeter) checkLockStep(summary *metrics.Summary) (findings metrics.Fi
 	}
 
 	change := "more"
-	if summary.RankWait != nil { // in a convoy, DP ranks compute their prompts at once instead of waiting for each other's
+	// In a convoy, DP ranks compute their prompts at the same time instead of waiting for each other.
+	if summary.RankWait != nil {
 		change = "fewer"
 	}
 	if m.isStaggered() {

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// peekSource is a trace.Source with look-ahead.
+// peekSource is a [trace.Source] that can read ahead. numAnnounced counts the leading buffered tasks that
+// [Driver.LookAhead] has announced.
 type peekSource struct {
 	trace.Source
 	bufferedTasks []*trace.Task // read ahead and not yet taken

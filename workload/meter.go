@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// loadMeter follows the load that a driver really offers. At the end of the run, load_checks.go checks from these records
-// whether that was the load that was asked for.
+// loadMeter records the load that a driver really offers. At the end of the run, load_checks.go compares these records
+// with the load that was asked for.
 type loadMeter struct {
 	driver   *Driver // only read, except that recordTime removes the slots that no task will use again
 	settings Settings
@@ -34,7 +34,6 @@ func (m *loadMeter) closedLoopSlots() *slotPool {
 	return s
 }
 
-// recordStart records the start of a task.
 func (m *loadMeter) recordStart(t *trace.Task, startMs float64) {
 	if m.driver.counts.Tasks == 0 {
 		m.firstStartMs = startMs
@@ -44,7 +43,8 @@ func (m *loadMeter) recordStart(t *trace.Task, startMs float64) {
 
 	p := m.driver.profile
 	repeatsSimilarTasks := p != nil && p.population != nil && p.population.hasSimilarOutputs
-	if repeatsSimilarTasks && m.driver.counts.Tasks >= p.Users { // each user's first task is resumed, and has no real start
+	// Each user's first task is resumed, and so has no real start.
+	if repeatsSimilarTasks && m.driver.counts.Tasks >= p.Users {
 		m.similarStartsMs = append(m.similarStartsMs, startMs)
 	}
 	if m.isStaggered() {
@@ -91,8 +91,8 @@ func (m *loadMeter) recordSend(dueMs float64) {
 	}
 }
 
-// burstMs returns the end of the first idle cap of a profile. All tasks that began the profile in a longer pause send
-// their next call at that instant.
+// burstMs returns the start of a profile plus the idle cap for tasks. All tasks that began the profile in a longer
+// pause send their next call at that instant.
 func (m *loadMeter) burstMs() float64 {
 	return m.driver.profile.StartMs + capMs(m.driver.idleCaps.TaskS)
 }

@@ -21,7 +21,7 @@ type taskFlow struct {
 	stdDev         float64 // the standard deviation of their difference, roughly
 }
 
-// flowOf counts the tasks of a window in both ways.
+// flowOf counts the tasks of a window both directly and from their calls.
 func (c *cappedTimelines) flowOf(t *metrics.TaskSummary) taskFlow {
 	f := taskFlow{endedTasks: float64(t.Measured), tasksFromCalls: float64(t.Calls) / c.callsPerTask.Mean}
 
@@ -42,14 +42,14 @@ func (f taskFlow) differs(factor, deviations float64) bool {
 	return more > factor*fewer && more-fewer > deviations*f.stdDev
 }
 
-// correctForMix derives a population's rate of tasks from its calls if the mix of tasks was still moving, and
-// overwrites the rates in summary and the task time in load. No law corrects the latencies, so it returns a finding if the
-// mix moved fast.
+// correctForMix corrects the results of a population whose tasks ran much more slowly than recorded, and whose mix of
+// tasks was still changing. It derives the rate of tasks from the calls, and overwrites the rates in summary and the
+// task time in load. The latencies cannot be corrected, so it returns a finding if the mix changed fast.
 func (c *cappedTimelines) correctForMix(load *metrics.Load, summary *metrics.TaskSummary) (findings metrics.Findings) {
 	const (
-		slowPace                      = 1.5 // task time ÷ the recorded one
-		driftFactor, fastDriftFactor  = 1.1, 1.5
-		likelyStdDevs, certainStdDevs = 1, 3 // standard deviations
+		slowPace                      = 1.5      // task time ÷ the recorded one
+		driftFactor, fastDriftFactor  = 1.1, 1.5 // ratios between the two counts of a taskFlow
+		likelyStdDevs, certainStdDevs = 1, 3
 	)
 	if summary.Measured == 0 || summary.Calls == 0 || summary.Failed > 0 { // a task that fails may not make all its calls
 		return nil

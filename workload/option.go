@@ -37,8 +37,9 @@ func LateFeedback() Option {
 	}
 }
 
-// RecordedWorkers runs a recording's unnamed tasks in a closed loop if they were recorded in one, as a live replay does.
-// It has no effect unless the tasks are to arrive as recorded.
+// RecordedWorkers runs a recording's tasks in a closed loop, as a live replay does, if the recorder had to guess the
+// tasks and they seem to come from a fixed number of workers. It has no effect unless the tasks are to arrive as
+// recorded.
 func RecordedWorkers() Option { return func(d *Driver) { d.keepsWorkers = true } }
 
 // RampSlots opens the slots of mode concurrency at equal intervals over the first overMs of the run.
@@ -51,7 +52,7 @@ func RampSlots(overMs float64) Option {
 	}
 }
 
-// Announce calls tell for each call, or tool of [RunTools], as soon as its dependencies
+// Announce calls announce for each call, or tool of [RunTools], as soon as its dependencies
 // are met, so that the loop can prepare the request. dueMs is the expected release. A call
 // may be announced twice, or never be released.
 func Announce(announce func(t *trace.Task, node int32, dueMs float64)) Option {

@@ -56,10 +56,10 @@ func (l *recordedLoop) taskStarts() {
 
 func (l *recordedLoop) taskEnds(atMs float64) { l.freeMs.push(queuedCall{atMs: atMs}) }
 
-// applyRecordedLoop runs the tasks in a closed loop if they seem to be the work of one client that waited for its
-// answers. The recorder makes separate tasks of such calls if it has no names by which to join them. At their recorded
-// times they would pile up on a slower server and finish no sooner on a faster one, unlike that client. A loop that
-// must stay open is noted for a finding.
+// applyRecordedLoop detects tasks that seem to come from a fixed number of workers that waited for their answers. The
+// recorder makes separate tasks of a worker's calls if it has no names by which to join them. At their recorded times,
+// such tasks would pile up on a slower server and finish no sooner on a faster one, unlike the real client. So with
+// [RecordedWorkers], guessed tasks run in a closed loop. Otherwise the number of workers is kept for a finding.
 func (d *Driver) applyRecordedLoop(s *Settings) error {
 	times, isTimed := d.startPolicy.(*timetable)
 	mayWait := isTimed && s.arrivesAsRecorded() && s.Turns != TurnsRecorded
@@ -114,16 +114,14 @@ func recordedSpans(t trace.Trace) (spans []metrics.Span, err error) {
 // peak, and then stay below it.
 func findClosedLoop(byStart []metrics.Span) *recordedLoop {
 	const (
-		maxRampFraction  = 0.25 // of a task's mean time, until all workers have started
-		maxPauseFraction = 0.1  // of a task's time, for a pause after it that counts as none
+		maxRampFraction  = 0.25 // all workers must start within this fraction of the mean task time
+		maxPauseFraction = 0.1  // a pause below this fraction of the preceding task's time counts as none
 	)
 	endMs := func(s metrics.Span) float64 { return s.StartMs + s.Ms }
 	byEnd := slices.Clone(byStart)
-	slices.SortStableFunc(byEnd, func(a, b metrics.Span) int {
-		return cmp.Compare(endMs(a), endMs(b))
-	})
+	slices.SortStableFunc(byEnd, func(a, b metrics.Span) int { return cmp.Compare(endMs(a), endMs(b)) })
 
-	// There are as many workers as tasks ever ran at once.
+	// The number of workers is the largest number of tasks that ran at once.
 	loop := &recordedLoop{}
 	meanMs := 0.0
 	for i, task := range byStart {

@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// ReportTasks reports every task, call and tool that the driver releases to tasks. The event loop must add each call's
-// row of results to tasks itself.
+// ReportTasks makes the driver record its tasks, calls and tools in results. The event loop itself must add each call's
+// row to results.
 func ReportTasks(results *metrics.Tasks) Option { return func(d *Driver) { d.taskResults = results } }
 
-// reportSingleCall reports a task of one call.
+// reportSingleCall opens and closes the result of a task that has one call and no taskRun.
 func (d *Driver) reportSingleCall(t *trace.Task, startMs float64) {
 	if d.taskResults != nil {
 		result := d.taskResults.Release(t.ID, 1, startMs)
@@ -48,7 +48,7 @@ func (d *Driver) reportStart(run *taskRun, startMs float64) {
 	}
 }
 
-// reportSend reports a released node.
+// reportSend adds a released call to its task's result. It ignores tools.
 func (d *Driver) reportSend(q queuedCall) {
 	run := q.run
 	n := &run.task.Nodes[q.node]

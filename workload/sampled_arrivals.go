@@ -25,7 +25,7 @@ func (s Settings) DrawnArrivals() *arrival.ProcessSettings {
 	}
 }
 
-// Capped reports whether tasks arrive at a sampled rate and then wait for one of a limited number of
+// Capped reports whether tasks arrive at sampled times and then wait for one of a limited number of
 // slots, as with --request-rate and --max-concurrency of vllm bench serve.
 func (s Settings) Capped() bool {
 	return (s.Mode == ModeConcurrency || s.MaxInFlight != nil) && s.DrawnArrivals() != nil
@@ -34,7 +34,7 @@ func (s Settings) Capped() bool {
 // checkSampledArrivals checks the process and rejects settings that need recorded times.
 func (s Settings) checkSampledArrivals(problems *setting.Problems) {
 	process := s.DrawnArrivals()
-	if process == nil || s.Users != nil { // checkUsers rejects a process beside users
+	if process == nil || s.Users != nil { // checkUsers rejects a process together with users
 		return
 	}
 	problems.Add(process.Validate())

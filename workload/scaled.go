@@ -16,24 +16,21 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// scaleFactor returns the factor on the load.
 func (s Settings) scaleFactor() float64 { return *cmp.Or(s.Scale, new(1.0)) }
 
 // scaleSlots multiplies a number of slots by the scale, and rounds up.
 func (s Settings) scaleSlots(slots int) int {
-	const rounding = 1e-9 // in floating point, a whole product can come out slightly too high
+	const rounding = 1e-9 // in floating point, a product that should be an integer can come out slightly too high
 	if s.Scale == nil {
 		return slots
 	}
-	return int(min(math.MaxInt32,
-		max(1, math.Ceil(float64(float64(slots)**s.Scale)-rounding))))
+	return int(min(math.MaxInt32, max(1, math.Ceil(float64(float64(slots)**s.Scale)-rounding))))
 }
 
-// A fleet that falls behind holds every copy that has arrived in memory. These are the limit for all copies, and the
-// estimated size of the row and the request of one waiting call.
+// A fleet that falls behind holds every copy that has arrived in memory.
 const (
-	maxCopyBytes     = 8e9
-	waitingCallBytes = 600
+	maxCopyBytes     = 8e9 // limit for all copies together
+	waitingCallBytes = 600 // estimated size of the row and the request of one waiting call
 )
 
 // Scaled returns t with [Settings].Scale times as many conversations. Each copy is made only when a reader reaches it.
@@ -48,7 +45,8 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 		return nil, err
 	}
 
-	if sampled, ok := t.(*sampledTrace); ok && !math.IsInf(sampled.process.Rate(), 1) { // a burst has no rate to multiply
+	// A burst has no rate to multiply.
+	if sampled, ok := t.(*sampledTrace); ok && !math.IsInf(sampled.process.Rate(), 1) {
 		return sampled.withScale(s.scaleFactor(), l)
 	}
 
@@ -69,7 +67,7 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	}, nil
 }
 
-// loadForCopies reads a trace of which a multiple is to be made.
+// loadForCopies reads a trace into memory, and rejects a factor for which the copies may not fit there.
 func loadForCopies(t trace.Trace, factor float64, l Limits) (*transform.Pool, error) {
 	pool, err := transform.LoadForCopies(t)
 	if err != nil {
@@ -78,7 +76,8 @@ func loadForCopies(t trace.Trace, factor float64, l Limits) (*transform.Pool, er
 	return pool, checkScale(pool, t.Report(), factor, l)
 }
 
-// scaleSettingError names the key of a wrong factor.
+// scaleSettingError turns a [transform.FactorError] into an error of arrival.scale. Other errors are returned
+// unchanged.
 func scaleSettingError(err error) error {
 	if factorErr, ok := errors.AsType[*transform.FactorError](err); ok {
 		return &setting.Error{Field: "arrival.scale", Value: factorErr.Factor, Want: factorErr.Want}
@@ -88,8 +87,9 @@ func scaleSettingError(err error) error {
 
 // withScale copies the tasks first, and then samples the arrivals of them all at a multiple of the rate.
 func (s *sampledTrace) withScale(factor float64, l Limits) (trace.Trace, error) {
-	// Interleave orders the copies, and needs evenly spaced tasks for that. The real times are sampled below.
-	evenlySpaced, _ := transform.Variant(s.Trace, "evenly spaced", func(t trace.Trace) (trace.Trace, error) { // it cannot fail
+	// Interleave orders the copies, and needs evenly spaced tasks for that. The real times are sampled below. Making
+	// this variant cannot fail.
+	evenlySpaced, _ := transform.Variant(s.Trace, "evenly spaced", func(t trace.Trace) (trace.Trace, error) {
 		return &sampledTrace{Trace: t, report: *t.Report(), process: arrival.Constant{PerSecond: 1}}, nil
 	})
 	pool, err := loadForCopies(evenlySpaced, factor, l)

@@ -18,7 +18,7 @@ import (
 // first send prompts from before the cut, to fill the server's prefix cache, and all tasks start when the last priming
 // call has ended.
 
-// warmUpCalls is the number of extra priming calls per slot, after one for each session.
+// warmUpCalls is the number of priming calls that a slot sends in addition to the one for each open session.
 const warmUpCalls = 10
 
 // takeSnapshot cuts the first task of each slot and starts the priming calls.
@@ -50,7 +50,7 @@ type resumePoint struct {
 	busyMs     float64 // how much longer the calls that are in flight at that point would have run
 }
 
-// resumeTask replaces the first task of a slot by its rest.
+// resumeTask replaces the first task of a slot by rest, its part after the cut.
 func (d *Driver) resumeTask(slot int, rest *trace.Task, point resumePoint) {
 	if d.resumePoints == nil {
 		d.resumePoints = map[*trace.Task]resumePoint{}
@@ -60,7 +60,7 @@ func (d *Driver) resumeTask(slot int, rest *trace.Task, point resumePoint) {
 	d.resumePoints[rest] = point
 }
 
-// startPriming starts the priming calls of a slot.
+// startPriming starts a slot's task of priming calls at time 0. Other tasks wait until all slots are primed.
 func (d *Driver) startPriming(slot int, priming *trace.Task) {
 	d.counts.InTrace += len(priming.Nodes)
 	d.primingSlots++
@@ -189,8 +189,9 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 	return priming
 }
 
-// checkPrimed fails a snapshot if a priming call was lost, because the cache would be cold. Two losses are harmless: a
-// rejected prompt would not have been in the cache anyway, and a run with users has a warm-up that fills the cache.
+// checkPrimed sets the driver's error if a priming call did not complete, because the cache would be cold. Two cases
+// are harmless: a rejected prompt would not have been in the cache anyway, and a run with users has a warm-up that
+// fills the cache.
 func (d *Driver) checkPrimed(call sentCall, status metrics.Status) {
 	hasWarmUp := d.profile != nil && d.profile.population != nil
 	harmless := status == metrics.Completed || status == metrics.Rejected || hasWarmUp
@@ -201,8 +202,7 @@ func (d *Driver) checkPrimed(call sentCall, status metrics.Status) {
 	}
 }
 
-// finishPriming records that a slot's priming calls have ended, and lets the tasks start once that holds for every
-// slot.
+// finishPriming records that a slot's priming calls have ended. After the last slot, it lets the tasks start.
 func (d *Driver) finishPriming() {
 	d.primingSlots--
 	if d.primingSlots > 0 {

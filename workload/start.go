@@ -50,7 +50,8 @@ func (d *Driver) startNextTask(startMs float64, buf []Call) []Call {
 	}
 
 	// The shortcut does not apply if something needs the end of each task: a profile that waits for its tasks
-	// (overtime), or a run that measures task times ([Alone]). Nor does it if the queue must sort simultaneous calls.
+	// (overtime), or a run that measures task times ([Alone]). It also does not apply if the queue must sort
+	// simultaneous calls.
 	watchesEnds := d.overtime != nil || d.makespanRecorder != nil
 	if d.inTaskOrder() && isSingleCall(t) && !watchesEnds {
 		d.reportSingleCall(t, startMs)
@@ -93,7 +94,6 @@ func (d *Driver) startTaskRun(t *trace.Task, position int64, startMs float64) {
 	d.finishIfDone(run, startMs)
 }
 
-// releaseQueued releases a queued call.
 func (d *Driver) releaseQueued(queued queuedCall, buf []Call) []Call {
 	d.numWaiting--
 	if queued.node == none { // not a call, but the end of a task's last pause, which capTaskIdle has queued
@@ -119,7 +119,7 @@ func (d *Driver) releaseQueued(queued queuedCall, buf []Call) []Call {
 	return append(buf, call)
 }
 
-// registerCall allocates the row of a call sent now.
+// registerCall counts a call as in flight and allocates its row.
 func (d *Driver) registerCall(t *trace.Task, call sentCall) Call {
 	node := call.node
 	dueMs := call.sentMs

@@ -29,7 +29,6 @@ const (
 // maxWarmUpFraction is the largest part of an explicitly set duration that the default warm-up may take.
 const maxWarmUpFraction = 0.25
 
-// checkUsers checks the settings of a population.
 func (s Settings) checkUsers(problems *setting.Problems) {
 	const reason = "both set the load"
 	problems.Check(*s.Users >= 1, "users", *s.Users, "at least 1")
@@ -61,7 +60,7 @@ func conflictWithStartOfUsers() *usererr.Error {
 
 // Steady prepares a run of [Settings].Users, and does nothing for other loads. It returns the tasks that the users
 // repeat, and fills in the duration in s and the warm-up and the window in w, where they are not set. s and w must be
-// valid. seed is that of [Seed].
+// valid. seed must be the one given to [Seed].
 func Steady(t trace.Trace, s *Settings, w *metrics.Window, seed uint64) (trace.Trace, error) {
 	if s.Users == nil {
 		return t, nil
@@ -104,8 +103,8 @@ func (s Settings) timelinesOf(t trace.Trace, seed uint64) (*cappedTimelines, err
 	return timelines, nil
 }
 
-// checkRepeatable rejects a log of unrelated calls (Independent), which does not show what one user does. Reprise's own
-// recordings pass, because a single call in them is all that its user did.
+// checkRepeatable rejects a log of unrelated calls (Independent) with different arrival times, which does not show what
+// one user does. Reprise's own recordings pass, because a single call in them is all that its user did.
 func checkRepeatable(t trace.Trace, users int) error {
 	report := t.Report()
 	timedLog := report.LastMs > report.FirstMs && t.Header().Source.Format != "record"
@@ -120,7 +119,7 @@ func checkRepeatable(t trace.Trace, users int) error {
 	return invalid.Setting("arrival.users", users, noSessions)
 }
 
-// fillSchedule fills in the warm-up, the window and the duration of s.Profile.
+// fillSchedule derives the warm-up, the measured window and the duration of s.Profile where they are not set.
 func (s *Settings) fillSchedule(timelines *cappedTimelines, window *metrics.Window) error {
 	durationS := s.Profile.DurationS
 	if window.WarmUp == nil {
@@ -141,11 +140,8 @@ func (s *Settings) fillSchedule(timelines *cappedTimelines, window *metrics.Wind
 		window.Seconds = cmp.Or(window.Seconds, new(min(max(minWindowS, callsS), maxWindowS)))
 		s.Profile.DurationS = new(*warmUpS + *window.Seconds)
 	case *warmUpS >= *durationS:
-		tooShort := usererr.Invalid(
-			usererr.This,
-			usererr.Words("%v s", *durationS),
-			fmt.Sprintf("longer than the warm-up of %v s", *warmUpS),
-		).
+		tooShort := usererr.Invalid(usererr.This, usererr.Words("%v s", *durationS),
+			fmt.Sprintf("longer than the warm-up of %v s", *warmUpS)).
 			Remedy("Raise it, or shorten %s.", usererr.Key("metrics.warm_up.seconds"))
 		return invalid.Setting("arrival.profile.duration_s", *durationS, tooShort)
 	default:
@@ -155,8 +151,9 @@ func (s *Settings) fillSchedule(timelines *cappedTimelines, window *metrics.Wind
 }
 
 // defaultWarmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause,
-// so that every user has sent a call by its end. A cap above the default counts only as far as the trace has such long
-// pauses. If the run's duration is set, the warm-up shrinks to leave room for the window.
+// so that every user has sent a call by its end. If the cap is above its default, the warm-up is the longer of that
+// default and the trace's longest capped pause. If the run's duration is set, the warm-up shrinks to leave room for the
+// window.
 func (s *Settings) defaultWarmUpS(timelines *cappedTimelines, windowS *float64) float64 {
 	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(timelines.maxPauseMs/1000)))
 	switch durationS := s.Profile.DurationS; {
@@ -176,8 +173,8 @@ func (c *cappedTimelines) settlingMs(caps *IdleCaps) float64 {
 	return min(capMs(caps.TaskS), defaultTaskIdleS*1000, max(c.maxPauseMs, settlingCalls*c.callIntervalMs()))
 }
 
-// Settling returns the warm-up below which a run of [Settings].Users is not steady, and the duration
-// that allows it, in seconds. t and s are those that [Steady] has prepared.
+// Settling returns the warm-up below which a run of [Settings].Users is not steady, and the duration that allows such a
+// warm-up, in seconds. [Steady] must have prepared t and s.
 func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float64, err error) {
 	timelines, err := s.timelinesOf(t, seed)
 	if err != nil {
@@ -187,8 +184,8 @@ func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float6
 	return warmUpS, math.Ceil(warmUpS / maxWarmUpFraction), nil
 }
 
-// checkPopulation completes the load of a population, and returns the findings that say why the run was not steady, if
-// any.
+// checkPopulation sets the task time and the level of a population's load, and returns the findings that say why the
+// run was not steady, if any. It may also correct the summary's task rates; see [cappedTimelines.correctForMix].
 func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary) (findings metrics.Findings) {
 	driver := m.driver
 	profile := driver.profile
@@ -209,7 +206,7 @@ func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary
 		load.Level = 0
 	}
 	neededMs := timelines.settlingMs(driver.idleCaps)
-	endedEarly := driver.nowMs < profile.CutOffMs-profile.OvertimeMs // something stopped the run before its planned duration
+	endedEarly := driver.nowMs < profile.CutOffMs-profile.OvertimeMs // stopped before the planned duration
 	switch {
 	case load.Level == 0, endedEarly && *load.WindowS*1000 < neededMs/maxWarmUpFraction:
 		findings.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",

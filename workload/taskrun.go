@@ -28,7 +28,7 @@ type taskRun struct {
 	recordedStartMs float64           // the start of the task run, on the clock of the recording
 
 	isResumed   bool    // the task starts in its middle, under a snapshot or a population
-	busyUntilMs float64 // when the call inside which the task was resumed would end; no idle cap applies before
+	busyUntilMs float64 // end of the call inside which the task was resumed; the task is not idle until then
 	isAwaited   bool    // the profile lasts until this task has ended, see [FinishTasks]
 
 	nodes []nodeState // parallel to task.Nodes
@@ -42,7 +42,7 @@ type taskRun struct {
 	hasFailed       bool
 }
 
-// nodeState holds the open dependencies of a node and its outgoing edges.
+// nodeState holds the unmet dependencies of a node and its outgoing edges.
 type nodeState struct {
 	readyMs      float64 // earliest start known so far
 	pendingEdges int     // incoming edges that have not fired
@@ -58,11 +58,12 @@ type outEdge struct {
 	hasFired bool
 }
 
-// none stands for no node or edge, where an index is expected.
+// none is the index that means no node or edge.
 const none = -1
 
-// queuedCall is a call whose dependencies are met. The queue is ordered by (time, line, task, node).
-// line is set only with turns: recorded, where simultaneous calls keep their file order.
+// queuedCall is a call whose dependencies are met. The queue is ordered by (time, line, task, node); under
+// [GraphAISimulate] the call's id comes right after the time. line is set only with turns: recorded, where simultaneous
+// calls keep their file order.
 type queuedCall struct {
 	atMs         float64
 	line         int32
@@ -75,7 +76,7 @@ func (q *queuedCall) before(o *queuedCall) bool {
 	return q.atMs < o.atMs || (q.atMs == o.atMs && q.winsTie(o))
 }
 
-// winsTie orders two calls that are due at the same time, so that every run releases them alike.
+// winsTie orders two calls that are due at the same time, so that every run releases them in the same order.
 func (q *queuedCall) winsTie(o *queuedCall) bool {
 	switch {
 	case q.run != nil && q.run.ordersByID && q.id() != o.id():
@@ -147,8 +148,8 @@ func newTaskRun(
 	return run
 }
 
-// runsInLoop reports whether the driver hands a node to the loop. That loop is the event loop that owns the driver. Any
-// other node simply ends after its known duration.
+// runsInLoop reports whether the driver hands a node to its event loop. Any other node simply ends after its known
+// duration.
 func (r *taskRun) runsInLoop(n *trace.Node) bool {
 	return n.Kind == trace.LLM || (r.runsTool != nil && r.runsTool(n))
 }
@@ -229,7 +230,8 @@ func (r *taskRun) enqueueCall(call queuedCall) {
 	}
 }
 
-// fireEdges records the progress that node i has reached at atMs, and fires the satisfied edges.
+// fireEdges fires the outgoing edges of node i that its progress at atMs satisfies, and schedules the nodes that become
+// ready.
 func (r *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
 	for k := r.nodes[i].firstOutEdge; k != none; k = r.edges[k].next {
 		e := &r.edges[k]
@@ -247,7 +249,7 @@ func (r *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
 	}
 }
 
-// recordSend records that a queued call has been sent at atMs.
+// recordSend moves node i from queued to in flight, and fires its Dispatch edges.
 func (r *taskRun) recordSend(i int32, atMs float64) {
 	r.numQueued--
 	r.nodes[i].isQueued = false
@@ -259,7 +261,7 @@ func (r *taskRun) recordSend(i int32, atMs float64) {
 	r.fireEdges(int(i), progressSent, atMs)
 }
 
-// recordEnd records that a call in flight has ended.
+// recordEnd ends node i, which was in flight. It fires the node's remaining edges unless the task has failed.
 func (r *taskRun) recordEnd(i int32, atMs float64) {
 	r.numRunning--
 	r.endMs = max(r.endMs, atMs)
@@ -269,8 +271,8 @@ func (r *taskRun) recordEnd(i int32, atMs float64) {
 	}
 }
 
-// recordFailure records a failed call at atMs and drops the rest of the task. nodes counts the dropped calls and
-// executed tools; calls counts only the calls.
+// recordFailure records a failed call at atMs and drops the rest of the task. nodes counts the dropped calls and the
+// dropped tools that the loop would have run; calls counts only the calls.
 func (r *taskRun) recordFailure(atMs float64) (nodes, calls int) {
 	r.numRunning--
 	r.endMs = atMs

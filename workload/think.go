@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// thinkSpread gives each copy of a task its own think times. Exact copies would keep a common beat, and send
-// their calls in waves that independent people do not make.
+// thinkSpread gives each copy of a task its own think times. Exact copies would stay synchronized, and send their calls
+// in waves, unlike independent people.
 type thinkSpread struct {
 	fraction float64 // a think time varies by up to this fraction of its length
 	capMs    float64 // the idle cap: the limit on a pause
@@ -51,7 +51,7 @@ func (s thinkSpread) maxChangeMs(thinkMs float64) float64 {
 	return max(0, min(s.fraction*thinkMs, s.capMs-thinkMs))
 }
 
-// varyTask samples the think times of a copy, and reports whether it has any that vary. The nodes of t are changed in
+// varyTask samples the think times of a copy, and returns true if any of them can vary. The nodes of t are changed in
 // place, so t must own them. Their edges may be shared, and are copied. A sample depends only on the seed and the copy,
 // so every fleet gets the same think times.
 func (s thinkSpread) varyTask(t *trace.Task) (varies bool) {
@@ -85,8 +85,8 @@ func (s thinkSpread) varyTask(t *trace.Task) (varies bool) {
 }
 
 // Unloaded returns how long each task of this run takes alone, given the makespans of a run under [Alone]. A user's
-// copy of a task has think times of its own, and the result includes their difference, so that longer think times do
-// not count as a slowdown.
+// copy of a task has think times of its own. The result is adjusted by their difference from the original's, so that
+// longer think times do not count as a slowdown.
 func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 	profile := d.profile
 	if profile == nil || profile.thinkSpread.fraction == 0 {
@@ -107,7 +107,7 @@ func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 		t := profile.taskPool.Repeated(i)
 		t.ID = task
 		profile.thinkSpread.varyTask(t)
-		// Add by how much the sampled think times make this copy longer than its original.
+		// Add the difference in length between this copy and its original.
 		return alone.Of(task) + newCappedTimeline(t, profile.thinkSpread.capMs).durationMs -
 			profile.population.timelines.byTask[i].durationMs
 	}

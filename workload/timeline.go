@@ -15,8 +15,8 @@ func recordedStart(n *trace.Node) float64 {
 	return n.Details.Recorded.StartMs
 }
 
-// recordedRelease returns a task's release on the recording's clock. It prefers the first node's start, because sampled
-// arrivals ([Drawn]) overwrite ReleaseMs.
+// recordedRelease returns a task's release on the recording's clock. It prefers the first node's start, because
+// ReleaseMs may be on another clock, as when [Drawn] gives an untimed task a sampled arrival.
 func recordedRelease(t *trace.Task) float64 {
 	if len(t.Nodes) > 0 && isFinite(recordedStart(&t.Nodes[0])) {
 		return recordedStart(&t.Nodes[0]) - t.Nodes[0].NotBeforeMs
@@ -24,7 +24,7 @@ func recordedRelease(t *trace.Task) float64 {
 	return t.ReleaseMs
 }
 
-// taskTimeline holds the recorded span of each node, relative to the task's release.
+// taskTimeline holds the recorded or predicted span of each node, relative to the task's release.
 type taskTimeline []metrics.Span
 
 // newTimeline returns the recorded timeline of a task. Where the recording lacks times, a node without a start follows

@@ -1,6 +1,6 @@
 //go:build unix
 
-// Curve measures how right a capacity is after `reprise fit`.
+// Curve measures how accurately capacity is predicted after `reprise fit`.
 //
 //	make build
 //	go run ./bench/curve published    fits to two loads of published sweeps, and predicts the others
@@ -68,7 +68,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// runReprise runs the program in a folder, and returns its output. An error holds its messages.
+// runReprise runs the program in dir, and returns its standard output. An error includes its standard error.
 func runReprise(dir string, args ...string) ([]byte, error) {
 	var messages bytes.Buffer
 	cmd := exec.Command(*program, args...)
@@ -86,7 +86,7 @@ func makeSubdir(dir string, name any) string {
 	return dir
 }
 
-// inParallel calls do for each index below n.
+// inParallel calls do for each index below n, with at most -parallel calls at a time, and waits for them.
 func inParallel(n int, do func(i int)) {
 	var running sync.WaitGroup
 	slots := make(chan struct{}, *parallel)
@@ -100,7 +100,6 @@ func inParallel(n int, do func(i int)) {
 	running.Wait()
 }
 
-// weightedError is a relative error with its weight.
 type weightedError struct{ err, weight float64 }
 
 // errorQuantile returns a quantile of the absolute errors in percent.

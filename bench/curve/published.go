@@ -36,11 +36,11 @@ var questions = []question{
 	{"TPOT at other lengths", 4.5},
 }
 
-// maxRejectedPercent is the percentage of the servers whose fit may be rejected. fit rejects an extreme factor, since
-// it cannot tell a server that is so far off from a wrong configuration.
+// maxRejectedPercent is the percentage of the servers whose fit may be rejected. `reprise fit` rejects an extreme
+// factor, since a wrong configuration would explain it just as well as an unusual server.
 const maxRejectedPercent = 5
 
-// sweepScore holds the errors of a sweep, by question.
+// sweepScore holds the relative errors of a sweep, in the order of [questions].
 type sweepScore struct {
 	errors [4][]float64
 	fitErr error // why the fit was rejected; its factor is used all the same
@@ -100,8 +100,8 @@ func checkPublished(dir string) (met bool) {
 	return met && 100*numRejected <= maxRejectedPercent*len(sweeps)
 }
 
-// rejectedFitFactor repeats a rejected fit in this process, because the program writes no card for it. The factor is
-// rounded as a user would read it.
+// rejectedFitFactor repeats a rejected fit in this process to get its factor, because the program writes no file for
+// such a fit. The factor is rounded to two decimals, as a user would read it.
 func rejectedFitFactor(settings []string, results ...string) (factor float64, found bool) {
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: settings})
 	if err != nil {
@@ -141,7 +141,8 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 		fitFlag = fmt.Sprint("--set=latency.speedup=", 1/factor)
 	}
 
-	// The loads of the sweep run with the settings of the heaviest, and those with other lengths with their own.
+	// The sweep's loads all run with the server settings of the heaviest load. A load with other lengths runs with its
+	// own settings.
 	var measured, predicted [][2]float64
 	for i, load := range slices.Concat(s.loads, s.otherLengths) {
 		server := heavy
@@ -168,9 +169,7 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 	}
 
 	// Compare the capacities at each TPOT target that lies within the measured range.
-	slowest := slices.MaxFunc(measured, func(a, b [2]float64) int {
-		return cmp.Compare(a[tpot], b[tpot])
-	})
+	slowest := slices.MaxFunc(measured, func(a, b [2]float64) int { return cmp.Compare(a[tpot], b[tpot]) })
 	for _, targetMs := range []float64{5, 7, 10, 15, 20, 25, 30, 40, 50, 60, 80, 100} {
 		if light.latencyMs[tpot] < targetMs && targetMs < slowest[tpot] {
 			result.errors[2] = append(result.errors[2],
@@ -207,7 +206,8 @@ func (l *publishedLoad) writeSummary(dir, name string) string {
 	return name
 }
 
-// simulate returns the TPOT and TTFT of a load. Those of an open loop are means over several seeds of its arrivals.
+// simulate returns the TPOT and TTFT of a load. For a load with a finite rate, they are means over several arrival
+// seeds.
 func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err error) {
 	random := rand.New(rand.NewPCG(1, 1))
 	length := func(mean float64) float64 {
@@ -236,16 +236,16 @@ func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err
 			return ms, err
 		}
 		for metric := range ms {
-			ms[metric] += gjson.GetBytes(out,
-				cmp.Or(l.statistics[metric], "mean")+"_"+metricNames[metric]+"_ms").
-				Float() / float64(numSeeds)
+			ms[metric] +=
+				gjson.GetBytes(out, cmp.Or(l.statistics[metric], "mean")+"_"+metricNames[metric]+"_ms").Float() /
+					float64(numSeeds)
 		}
 	}
 	return ms, nil
 }
 
-// capacity returns the requests per second at which TPOT reaches a target. It interpolates logarithms, and goes on
-// beyond the ends by at most a factor of 2.
+// capacity returns the requests per second at which TPOT reaches a target. times holds the TPOT and TTFT of each of
+// s.loads. It interpolates on a log-log scale, and extrapolates the rate by at most a factor of about 2.
 func (s loadSweep) capacity(times [][2]float64, targetMs float64) float64 {
 	const maxLogOvershoot = 0.7
 	point := func(i int) (tpotLog, rateLog float64) {

@@ -35,10 +35,10 @@ type publishedLoad struct {
 	settings              []string // the server's configuration
 	meanInput, meanOutput float64  // tokens
 	spread                float64  // the lengths lie evenly within this fraction of their means
-	clients               int      // 0: no limit
-	rate                  float64  // 0: no limit
+	clients               int      // 0 means no limit
+	rate                  float64  // requests per second; 0 means no limit
 	numRequests           int
-	latencyMs             [2]float64 // 0: not published
+	latencyMs             [2]float64 // TPOT and TTFT, or 0 if not published
 	statistics            [2]string
 }
 
@@ -46,7 +46,8 @@ func (l *publishedLoad) lengths() [2]float64 { return [2]float64{l.meanInput, l.
 
 const maxClients, maxRequests = 256, 640
 
-// loadOf returns the load of a run on one plain instance, or nil.
+// loadOf returns the load of a run on one aggregated instance without data or pipeline parallelism. It returns nil for
+// other runs, and for runs that are too large, unreliable or incomplete.
 func loadOf(c *accuracy.Case) *publishedLoad {
 	set, err := c.Settings()
 	isPlain := c.Mode == "agg" &&
@@ -55,8 +56,7 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 		c.Run == "" &&
 		c.Feature == "" &&
 		cmp.Or(c.Extra["num_workers"], c.Extra["replicas"], "1") == "1"
-	if err != nil || !isPlain || c.Trust == "C" || c.Doubt != "" ||
-		c.Concurrency > maxClients || c.Input == 0 {
+	if err != nil || !isPlain || c.Trust == "C" || c.Doubt != "" || c.Concurrency > maxClients || c.Input == 0 {
 		return nil
 	}
 
@@ -83,9 +83,7 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 
 	switch c.Arrival {
 	case "closed-loop":
-		load.clients, load.numRequests =
-			c.Concurrency,
-			min(cmp.Or(c.Requests, maxRequests), 10*c.Concurrency)
+		load.clients, load.numRequests = c.Concurrency, min(cmp.Or(c.Requests, maxRequests), 10*c.Concurrency)
 	case "poisson":
 		load.rate, _ = strconv.ParseFloat(c.Rate, 64) // 0 if it is not published
 	}
@@ -111,7 +109,7 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 	return load
 }
 
-// benchmarkServers are those of bench-requests.csv.gz: a GPU, a model, its weights and its TP.
+// benchmarkServers gives the GPU, the model, the weight format and the TP size of each server in bench-requests.csv.gz.
 var benchmarkServers = map[string][4]string{
 	"8b-bf16-h100": {"h100-sxm", "llama-3.1-8b", "bf16", "1"}, "8b-fp8-h100": {"h100-sxm", "llama-3.1-8b", "fp8", "1"},
 	"8b-fp8-l40s": {"l40s", "llama-3.1-8b", "fp8", "1"}, "70b-fp8-2xh100": {"h100-sxm", "llama-3.1-70b", "fp8", "2"},
@@ -144,8 +142,10 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 		}
 
 		// Each row is a request. Consecutive rows with the same server, lengths and clients belong to one load.
-		if n := len(loads); n > 0 && loads[n-1].server == load.server &&
-			loads[n-1].lengths() == load.lengths() && loads[n-1].clients == load.clients {
+		if n := len(loads); n > 0 &&
+			loads[n-1].server == load.server &&
+			loads[n-1].lengths() == load.lengths() &&
+			loads[n-1].clients == load.clients {
 			load = loads[n-1]
 		} else {
 			loads = append(loads, load)
@@ -160,10 +160,9 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 	for load, latencies := range times {
 		load.numRequests = len(latencies[tpot])
 		load.meanInput = promptTokens[load] / float64(load.numRequests) // a tenth below the nominal length
-		load.latencyMs, load.statistics = [2]float64{
-			fit.Median(latencies[tpot]),
-			fit.Median(latencies[ttft]),
-		}, [2]string{"median", "median"}
+		load.latencyMs, load.statistics =
+			[2]float64{fit.Median(latencies[tpot]), fit.Median(latencies[ttft])},
+			[2]string{"median", "median"}
 	}
 	return loads
 }
@@ -171,8 +170,8 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 // loadSweep holds the loads of a server that have the same lengths, the lightest first, and some with other lengths.
 type loadSweep struct{ loads, otherLengths []*publishedLoad }
 
-// readSweeps returns the sweep with the shortest prompts of each server that has three loads or more. A hash of their
-// names chooses among the servers of a publisher.
+// readSweeps returns at most one sweep for each server: the one with the shortest prompts among those of three or more
+// loads. If -each limits the servers of a publisher, they are chosen by a hash of their names.
 func readSweeps() (sweeps []loadSweep) {
 	tables, benchmarks :=
 		externaldata.Folder(externaldata.MeasurementsVariable),
@@ -233,8 +232,7 @@ func sweepOf(loads []*publishedLoad) (s loadSweep) {
 		// Add an evenly spaced sample of the loads with other lengths.
 		rest := slices.DeleteFunc(loads, func(l *publishedLoad) bool { return l.lengths() == first.lengths() })
 		for i := range min(maxOthers, len(rest)) {
-			s.otherLengths = append(s.otherLengths,
-				rest[(2*i+1)*len(rest)/(2*min(maxOthers, len(rest)))])
+			s.otherLengths = append(s.otherLengths, rest[(2*i+1)*len(rest)/(2*min(maxOthers, len(rest)))])
 		}
 		return s
 	}

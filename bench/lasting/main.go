@@ -1,6 +1,6 @@
-// Lasting checks that answers hold in a run that is ten times as long as the longest behind them, with another seed.
-// A highest rate must attain within 3 points of its goal, and the throughput of a closed loop must be within 8 %.
-// It fails if more than one of 40 random questions misses.
+// Lasting checks that answers still hold with another seed, in a run ten times as long as the longest run that they
+// were based on. At a highest rate, the SLO attainment may be at most 3 points below its goal. The throughput of a
+// closed loop must be within 8 %. The program fails if more than one of 40 random questions misses.
 //
 //	make build && go run ./bench/lasting
 package main
@@ -32,7 +32,7 @@ const (
 	numQuestions   = 40
 	maxMisses      = 1
 	durationFactor = 10
-	seedOffset     = 1000 // added to that of the question
+	seedOffset     = 1000 // added to the question's seed for the longer run
 
 	attainmentTolerance = 0.03
 	throughputTolerance = 0.08
@@ -92,23 +92,21 @@ func (q question) checkClosedLoop(seed int) (text string, holds bool) {
 	shortThroughput := short.Get(summarykey.OutputThroughput).Num
 	longThroughput := q.runLonger(seed, short.Get(summarykey.DurationMs).Num).Get(summarykey.OutputThroughput).Num
 	relErr := shortThroughput/longThroughput - 1
-	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)",
-		shortThroughput, longThroughput, 100*relErr), math.Abs(relErr) <= throughputTolerance
+	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)", shortThroughput, longThroughput, 100*relErr),
+		math.Abs(relErr) <= throughputTolerance
 }
 
-// runLonger returns the row of the run that checks an answer from a run of some duration.
+// runLonger runs the question with another seed for durationFactor times durationMs, and returns the row of results.
 func (q question) runLonger(seed int, durationMs float64, flags ...string) gjson.Result {
 	return q.runSweep(seed+seedOffset,
 		append(flags, "--set", fmt.Sprintf("metrics.window_s=%.0f", durationFactor*durationMs/1000))...).Get("rows.0")
 }
 
-// runSweep returns the result of a sweep. Unlike simulate, that makes no second run for the error ranges.
+// runSweep returns the JSON output of `reprise sweep`. Unlike `reprise simulate`, that command makes no second run for
+// the error ranges.
 func (q question) runSweep(seed int, flags ...string) gjson.Result {
-	cmd := exec.Command(*program, slices.Concat(
-		[]string{"sweep", "--json", "--quiet", "--vary", fmt.Sprint("seed=", seed)},
-		q.flags,
-		flags,
-	)...)
+	cmd := exec.Command(*program,
+		slices.Concat([]string{"sweep", "--json", "--quiet", "--vary", fmt.Sprint("seed=", seed)}, q.flags, flags)...)
 	var messages strings.Builder
 	cmd.Stderr = &messages
 	printed, err := cmd.Output()

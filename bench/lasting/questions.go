@@ -27,7 +27,7 @@ func pick[T any](random *rand.Rand, values ...T) T {
 	return values[random.IntN(len(values))]
 }
 
-// sampleQuestion returns a question. Three of five ask for a rate.
+// sampleQuestion is deterministic in seed and number. Three of every five questions ask for the highest rate.
 func sampleQuestion(seed uint64, number int) (q question) {
 	random := rand.New(rand.NewPCG(seed, uint64(number)))
 	flags := fmt.Sprintf("%s --input %d --output %d --cached %v --set trace.spread=%v", fleets[number%len(fleets)],

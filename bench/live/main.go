@@ -24,7 +24,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// clientLoad is what the client has to bear: tasks that wait, call, wait, call, …
+// clientLoad describes the replayed tasks, each of which alternates between waiting for a tool and making a call.
 type clientLoad struct {
 	numTasks, callsPerTask     int
 	outputTokens, promptTokens int // of each call
@@ -74,13 +74,12 @@ func bench(l clientLoad, out string) error {
 	return l.report(fullRun, shortRun)
 }
 
-// runResult holds the output and the times of a run.
 type runResult struct {
 	stdout    []byte // the output of --json
 	wall, cpu time.Duration
 }
 
-// run runs the program on the load once.
+// run replays the load once against a new mock server.
 func (l clientLoad) run(binary, out string) (runResult, error) {
 	path := filepath.Join(out, "live.jsonl")
 	if err := l.writeTrace(path); err != nil {
@@ -100,13 +99,9 @@ func (l clientLoad) run(binary, out string) (runResult, error) {
 	return runResult{text, time.Since(began), run.ProcessState.UserTime() + run.ProcessState.SystemTime()}, err
 }
 
-// writeTrace writes the trace: every task arrives at 0.
+// writeTrace writes a trace in which every task arrives at time 0.
 func (l clientLoad) writeTrace(path string) error {
-	w, err := trace.Create(path, trace.Header{
-		Depth: trace.Tokens,
-		IDs:   trace.IDsGlobal,
-		Model: "tiny",
-	})
+	w, err := trace.Create(path, trace.Header{Depth: trace.Tokens, IDs: trace.IDsGlobal, Model: "tiny"})
 	if err != nil {
 		return err
 	}
@@ -119,7 +114,7 @@ func (l clientLoad) writeTrace(path string) error {
 	return w.Close()
 }
 
-// newTask returns a task in which waits for a tool and calls alternate.
+// newTask returns the i-th task, in which tool waits alternate with LLM calls.
 func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
 	task := &trace.Task{ID: fmt.Sprintf("t%d", i)}
 	ids := func(n, from int) []uint32 {
@@ -158,8 +153,8 @@ func (l clientLoad) newTask(i int, waits *arrival.Rand) *trace.Task {
 	return task
 }
 
-// report prints the lag and the cost of a chunk and of a call, short being the same calls
-// with one token each.
+// report prints the lag of sending, and the CPU time of a chunk and of a call. The run short made the same calls as the
+// run full, but with one output token each.
 func (l clientLoad) report(full, short runResult) error {
 	var result struct {
 		Faithful    bool

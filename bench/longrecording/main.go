@@ -73,14 +73,14 @@ func measure(calls int) error {
 
 	for _, p := range []string{*program, *before} {
 		if p != "" {
-			err = errors.Join(err, measureCommand("  trace by "+p, p, "record", "finish",
-				path, "--out", filepath.Join(dir, "t.jsonl.zst"), "--overwrite", "-q"))
+			err = errors.Join(err, measureCommand("  trace by "+p,
+				p, "record", "finish", path, "--out", filepath.Join(dir, "t.jsonl.zst"), "--overwrite", "-q"))
 		}
 	}
 	return err
 }
 
-// measureCommand runs a command and prints what it used.
+// measureCommand runs a command, and prints its peak memory, CPU time and elapsed time.
 func measureCommand(label, name string, args ...string) error {
 	cmd, began := exec.Command(name, args...), time.Now()
 	cmd.Env, cmd.Stderr = append(os.Environ(), "GOGC=50"), os.Stderr // as reprise record sets it

@@ -2,8 +2,8 @@
 //
 //	go run ./bench/mutants -n 200 -seed 7 FOLDER...
 //
-// It samples one-line mutations equally from the folders, and inside a folder from all that its
-// packages allow. One that does not compile is replaced. One that changes no behaviour counts
+// It takes equally many one-line mutations from each folder, sampled uniformly from all that are possible in the
+// folder's packages. A mutant that does not compile is replaced by another. A mutant that changes no behaviour counts
 // as missed. The checkout is not changed.
 package main
 
@@ -99,8 +99,6 @@ func shuffledMutants(folder string, seed uint64) ([]mutant, error) {
 	folderHash := fnv.New64a()
 	folderHash.Write([]byte(folder))
 	rand.New(rand.NewPCG(seed, folderHash.Sum64())).
-		Shuffle(len(mutants), func(a, b int) {
-			mutants[a], mutants[b] = mutants[b], mutants[a]
-		})
+		Shuffle(len(mutants), func(a, b int) { mutants[a], mutants[b] = mutants[b], mutants[a] })
 	return mutants, err
 }

@@ -23,11 +23,7 @@ type mutant struct {
 func (m mutant) String() string { return fmt.Sprintf("%s: %s for %s", m.pos, m.new, m.old) }
 
 func (m mutant) apply(source []byte) []byte {
-	return slices.Concat(
-		source[:m.pos.Offset],
-		[]byte(m.new),
-		source[m.pos.Offset+len(m.old):],
-	)
+	return slices.Concat(source[:m.pos.Offset], []byte(m.new), source[m.pos.Offset+len(m.old):])
 }
 
 // replacements gives what an operator, a function or a unit is replaced by. A comparison is both

@@ -28,7 +28,7 @@ type mutantTester struct {
 	baselines  map[string]*baselineRun // by the package's folder
 }
 
-// baselineRun is what the tests of an unchanged package do.
+// baselineRun holds the times and the coverage of a package's tests without a mutation.
 type baselineRun struct {
 	hasNoTests      bool
 	cpu, wall       time.Duration
@@ -72,9 +72,8 @@ func (t *mutantTester) testMutant(m mutant) (verdict, error) {
 		return invalid, nil
 	}
 
-	// A busy machine must not catch a mutant, so an endless loop is known by its CPU time.
-	err = t.testCommand(folder, 3*base.cpu+3*time.Second,
-		10*base.wall+2*time.Minute).Run()
+	// Detect an endless loop by its CPU time, so that a busy machine does not make a mutant count as caught.
+	err = t.testCommand(folder, 3*base.cpu+3*time.Second, 10*base.wall+2*time.Minute).Run()
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
 		return caught, nil
 	}
@@ -158,14 +157,8 @@ func (t *mutantTester) compileTests(folder, flag string) ([]byte, error) {
 func (t *mutantTester) testCommand(folder string, cpu, wall time.Duration, flags ...string) *exec.Cmd {
 	limits := fmt.Sprintf(`ulimit -t %.0f; ulimit -d 3145728; exec "$@"`, cpu.Seconds())
 	args := []string{
-		"-c",
-		limits,
-		"sh",
-		t.testBinary(),
-		"-test.short",
-		"-test.failfast",
-		"-test.timeout=" + wall.String(),
-		"-test.paniconexit0",
+		"-c", limits, "sh",
+		t.testBinary(), "-test.short", "-test.failfast", "-test.timeout=" + wall.String(), "-test.paniconexit0",
 	}
 	cmd := exec.Command("sh", append(args, flags...)...)
 	cmd.Dir = folder

@@ -20,10 +20,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/trial"
 )
 
-// minSavedFraction is the fraction of some question's calls that a shortcut must save, unless it improves an answer.
+// minSavedFraction is the fraction of the simulated calls that a shortcut must save on at least one question, unless it
+// improves an answer.
 const minSavedFraction = 0.2
 
-// searchResult is the cost of the fleet that a search names, and the calls that it has simulated until then.
+// searchResult holds the cost of the fleet that a search recommends, and the number of calls that it simulated.
 type searchResult struct {
 	cost      float64 // infinite if it found none
 	numCalls  int
@@ -34,7 +35,7 @@ type searchResult struct {
 // shortcutMerit sums what a shortcut does for the questions.
 type shortcutMerit struct {
 	improves, worsens       []string // questions, each with the costs without and with the shortcut
-	maxSaving               float64  // the largest fraction of a question's calls
+	maxSaving               float64  // the largest fraction of one question's calls that it saves
 	maxSavingQuestion       string
 	callsWith, callsWithout int // the calls of all questions
 }
@@ -54,8 +55,8 @@ func (m *shortcutMerit) add(name string, with, without searchResult) {
 	m.callsWithout += without.numCalls
 }
 
-// checkCorpus answers each question with all shortcuts and without each, and prints what they earn. It reports
-// whether every answer is as cheap as the corpus says, and every shortcut has earned its place.
+// checkCorpus answers each question with all shortcuts and then without each one, and prints what each shortcut gains.
+// It returns true if every answer is as cheap as the corpus demands and every shortcut is worth keeping.
 func checkCorpus() (ok bool) {
 	dir := must(os.MkdirTemp("", "recommend"))
 	defer os.RemoveAll(dir)
@@ -102,8 +103,9 @@ func checkCorpus() (ok bool) {
 	return printMerits(merits) && ok
 }
 
-// printMerits prints a row for each shortcut, and reports whether all earn their place. With -only it reports true,
-// since a part of the corpus cannot show that a shortcut is useless.
+// printMerits prints a row for each shortcut, and returns true if each improves an answer or saves minSavedFraction of
+// some question's calls. With -only it always returns true, since a part of the corpus cannot show that a shortcut is
+// useless.
 func printMerits(merits []shortcutMerit) (earned bool) {
 	earned = true
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
@@ -114,10 +116,8 @@ func printMerits(merits []shortcutMerit) (earned bool) {
 		earned = earned && (earns || *onlyQuestions != "")
 		fmt.Fprintf(w, "%s\t%t\t%.1f %%\t%.0f %% %s\t%s\t%s\n",
 			search.Shortcuts[i], earns, 100-100*float64(m.callsWith)/float64(m.callsWithout),
-			100*m.maxSaving,
-			m.maxSavingQuestion,
-			strings.Join(m.improves, ", "),
-			strings.Join(m.worsens, ", "))
+			100*m.maxSaving, m.maxSavingQuestion,
+			strings.Join(m.improves, ", "), strings.Join(m.worsens, ", "))
 	}
 	w.Flush()
 	return earned
@@ -136,7 +136,8 @@ func (b *searchBench) resetRunner() *sweep.TrialBuilder {
 	return builder
 }
 
-// search answers the question as if it were large, because the proof of a small one would hide every error.
+// search answers the question with one shortcut turned off, or with none for "". It treats the question as large,
+// because the search would prove a small question's answer, which hides every error of the shortcuts.
 func (b *searchBench) search(without search.Shortcut) searchResult {
 	builder := b.resetRunner()
 	var recommendation study.Recommendation
@@ -159,7 +160,8 @@ func (b *searchBench) search(without search.Shortcut) searchResult {
 	return r
 }
 
-// cheapestCost tries every candidate up to a cost, the cheapest first, and returns the cost of the first that holds.
+// cheapestCost tries the candidates that cost less than maxCost and are neither advisory nor redundant, the cheapest
+// first. It returns the cost of the first that meets the target, or maxCost if none does.
 func (b *searchBench) cheapestCost(maxCost float64) float64 {
 	builder := b.resetRunner()
 	shapes := slices.Clone(b.space.Shapes())
@@ -176,9 +178,7 @@ func (b *searchBench) cheapestCost(maxCost float64) float64 {
 		}
 	}
 
-	slices.SortStableFunc(candidates, func(a, b space.Candidate) int {
-		return cmp.Compare(a.Cost(), b.Cost())
-	})
+	slices.SortStableFunc(candidates, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
 	for _, c := range candidates {
 		if meetsTarget(builder, c) {
 			return c.Cost()

@@ -26,7 +26,7 @@ import (
 //go:embed corpus.csv
 var corpusCSV string
 
-// corpusQuestion is a row of corpus.csv. Costs are GPUs.
+// corpusQuestion is a row of corpus.csv. Its costs are numbers of GPUs.
 type corpusQuestion struct {
 	name string
 	// pattern is plain, mixed (every tenth prompt is ten times as long), chat (sessions) or daily (a load with a peak).
@@ -39,7 +39,7 @@ type corpusQuestion struct {
 	maxAnswerCost              float64 // the most that the search's answer may cost
 }
 
-// shorthands are the words of the column "set" that stand for assignments.
+// shorthands maps the abbreviations in the column "set" to their settings.
 var shorthands = map[string]string{
 	"aggregated": "cluster.topology=aggregated",
 	"pairs":      "cluster={prefill: {}, decode: {}}",
@@ -105,13 +105,7 @@ func (q *corpusQuestion) writeLog(dir string) string {
 		atS += random.ExpFloat64() / rate
 		context, turnS := 0, atS
 		for range calls {
-			c := row{
-				int(1000 * turnS),
-				session,
-				context + length(input),
-				context / 16 * 16,
-				length(q.output),
-			}
+			c := row{int(1000 * turnS), session, context + length(input), context / 16 * 16, length(q.output)}
 			rows = append(rows, c)
 			context = c.prompt + c.answer
 			turnS += 10 + float64(5*random.ExpFloat64())
@@ -135,7 +129,6 @@ func (q *corpusQuestion) writeLog(dir string) string {
 	return must(path, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o666))
 }
 
-// searchSpace returns the space of the question on its log.
 func (q *corpusQuestion) searchSpace(log string) *space.Space {
 	base := must(config.LoadBase(config.Sources{Trace: []string{log}, Set: q.settings}))
 	builder := &sweep.TrialBuilder{
@@ -153,22 +146,13 @@ func (q *corpusQuestion) searchSpace(log string) *space.Space {
 // costBy returns the cost of the fleet that a program recommends without a proof.
 func (q *corpusQuestion) costBy(program, log string) float64 {
 	args := []string{
-		"recommend",
-		log,
-		"--json",
-		"--quiet",
-		"--max-trials",
-		"0",
-		"--attain",
-		fmt.Sprint(q.attain),
-		"--max-gpus",
-		fmt.Sprint(q.maxGPUs),
+		"recommend", log, "--json", "--quiet",
+		"--max-trials", "0",
+		"--attain", fmt.Sprint(q.attain),
+		"--max-gpus", fmt.Sprint(q.maxGPUs),
 	}
 	for _, assignment := range q.settings {
 		args = append(args, "--set", assignment)
 	}
-	return cmp.Or(
-		new(resourceUsage).run(program, args...).Get("best.gpus").Num,
-		math.Inf(1),
-	)
+	return cmp.Or(new(resourceUsage).run(program, args...).Get("best.gpus").Num, math.Inf(1))
 }

@@ -15,7 +15,8 @@ import (
 	"strings"
 )
 
-// writeDay returns the path of a day of chat sessions. The load peaks at 14:00, at five times that of the night.
+// writeDay writes the log of a day of chat sessions into dir, and returns its path. The load peaks at 14:00, at five
+// times that of the night.
 func writeDay(dir string, calls int) string {
 	const dayS = 86400
 	type row struct{ ms, session, prompt, cached, answer int }
@@ -51,7 +52,7 @@ func writeDay(dir string, calls int) string {
 	return path
 }
 
-// checkDay reports whether each search stays within 2 GiB and keeps pace.
+// checkDay runs the searches of -day, and returns true if each stays within 2 GiB and passes [keepsPace].
 func checkDay() (withinLimits bool) {
 	const (
 		chat   = "--model llama-3.1-70b --gpu h100-sxm --slo ttft<=2s,tpot<=40ms"

@@ -18,6 +18,5 @@ func timeFrontier() {
 	answer := usage.run(*program, "recommend", *azureTrace, "--model", "deepseek-v3",
 		"--gpu", "gb200", "--frontier", "--json", "--quiet", "--jobs", "1")
 	fmt.Printf("%-10s %s: %d points; %d trials; %v\n",
-		name, filepath.Base(*program), answer.Get("frontier.#").Int(),
-		answer.Get("search.trials").Int(), usage)
+		name, filepath.Base(*program), answer.Get("frontier.#").Int(), answer.Get("search.trials").Int(), usage)
 }

@@ -17,7 +17,7 @@
 //
 //	go run ./bench/recommend -day -weka FOLDER
 //
-// With -against, these two fail if a search takes over 15 % more CPU time than with an earlier program.
+// With -against, -azure and -day fail if a search takes over 15 % more CPU time than with an earlier program.
 package main
 
 import (
@@ -102,7 +102,7 @@ func main() {
 	}
 }
 
-// resourceUsage sums what commands have used.
+// resourceUsage holds the total times and the highest peak memory of the commands that it has run.
 type resourceUsage struct {
 	wall, cpu time.Duration
 	peakKiB   int64
@@ -112,8 +112,9 @@ func (u resourceUsage) String() string {
 	return fmt.Sprintf("%.1f s, %.1f s of CPU, %d MiB", u.wall.Seconds(), u.cpu.Seconds(), u.peakKiB>>10)
 }
 
-// keepsPace reports whether a search, whose usage is current, is at most 15 % slower than with the earlier program, if
-// there is one. While it seems slower, both programs run again, since the speed of a machine varies.
+// keepsPace runs a search with the earlier program, and returns true if today's program took at most 15 % more CPU
+// time, or if there is no earlier program. current is the usage of today's first run. While today's program seems
+// slower, both run again, for up to three rounds in all, since the speed of a machine varies.
 func keepsPace(name string, args []string, current resourceUsage) bool {
 	const maxCPURatio, rounds = 1.15, 3
 	if *earlierProgram == "" {
@@ -133,12 +134,12 @@ func keepsPace(name string, args []string, current resourceUsage) bool {
 	}
 }
 
-// ask runs a command on the question.
+// ask runs a command of reprise on Mooncake's trace with questionFlags.
 func (u *resourceUsage) ask(command string, args ...string) gjson.Result {
 	return u.run(*program, slices.Concat([]string{command, *mooncakeTrace}, args, questionFlags)...)
 }
 
-// run runs a program and returns what it prints.
+// run runs a program, adds its usage to u, and returns the JSON that it prints.
 func (u *resourceUsage) run(program string, args ...string) gjson.Result {
 	const noFleet = 3
 	cmd, began := exec.Command(program, args...), time.Now()

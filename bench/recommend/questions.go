@@ -73,7 +73,7 @@ func azureLengths(n int) func() []callLengths {
 	}
 }
 
-// writeTrace returns the path of the question's trace in a folder.
+// writeTrace writes the question's requests into dir, and returns the file's path.
 func (q *timedQuestion) writeTrace(dir string) string {
 	var text strings.Builder
 	text.WriteString("timestamp_ms,input_tokens,output_tokens\n")
@@ -94,7 +94,7 @@ func isChosen(name string) bool {
 	return *onlyQuestions == "" || slices.Contains(strings.Split(*onlyQuestions, ","), name)
 }
 
-// timeQuestions prints the answer and the CPU time of each question, and reports whether all keep pace.
+// timeQuestions prints the answer and the CPU time of each chosen question, and returns true if all pass [keepsPace].
 func timeQuestions() (isFast bool) {
 	dir, err := os.MkdirTemp("", "recommend")
 	if err != nil {

@@ -109,7 +109,7 @@ func post(url, query string, read func(io.Reader)) {
 	read(resp.Body)
 }
 
-// runStaggered runs n calls whose starts are spread over a time.
+// runStaggered starts n concurrent calls, evenly spread over period, and waits for them.
 func runStaggered(n int, period time.Duration, call func()) {
 	var wg sync.WaitGroup
 	for i := range n {
@@ -150,12 +150,12 @@ func measureStreams(url string, n int) string {
 	return fmt.Sprintf("%.2f, %.2f, %.2f", percentileMs(0, 50), percentileMs(1, 50), percentileMs(1, 99))
 }
 
-// measureRecorder runs a load through a recorder and describes what the recorder used meanwhile.
+// measureRecorder runs a load through a new recorder, and returns the recorder's CPU time and peak memory as text.
 func measureRecorder(upstream string, load func(url string)) string {
 	dir := must(os.MkdirTemp("", "recorder"))
 	defer os.RemoveAll(dir)
-	cmd := exec.Command(*program, "record", "--upstream", upstream, "--listen",
-		"127.0.0.1:0", "--out", filepath.Join(dir, "t.jsonl"))
+	cmd := exec.Command(*program, "record",
+		"--upstream", upstream, "--listen", "127.0.0.1:0", "--out", filepath.Join(dir, "t.jsonl"))
 	stderr := bufio.NewReader(must(cmd.StderrPipe()))
 	must(0, cmd.Start())
 

@@ -26,8 +26,8 @@ var (
 	labelKeys = []string{"code", "figure", "name", "label"}
 )
 
-// fieldPath is a key in all entries of a list and all files of a name, such as "mean" under
-// "summary.json.per_bucket[]".
+// fieldPath identifies a JSON field regardless of list indices and of the file's folder, such as the key "mean" under
+// the parent "summary.json.per_bucket[]".
 type fieldPath struct{ parent, key string }
 
 func (f fieldPath) String() string { return strings.TrimPrefix(f.parent+"."+f.key, ".") }
@@ -36,7 +36,7 @@ func (f fieldPath) String() string { return strings.TrimPrefix(f.parent+"."+f.ke
 type outputIndex struct {
 	typesByField map[fieldPath][]string // the Go types of each field's values, other than null
 	isObject     map[string]bool        // the parents that have been objects
-	valuesByPath map[string]any         // by exact path: each number, truth value and null, and the length of each list
+	valuesByPath map[string]any         // numbers, booleans, nulls, list lengths, and a marker for each object
 }
 
 func indexOutput(documents map[string]json.RawMessage) outputIndex {
@@ -71,16 +71,13 @@ func (o outputIndex) add(exactPath string, field fieldPath, value any) {
 	case []any:
 		o.valuesByPath[exactPath] = float64(len(v))
 
-		// An entry's path has its label and its index among the entries with that label, which pairs it with the other
-		// build's.
+		// An entry's path has its label and its index among the entries with that label. The same entry thus gets the
+		// same path in both builds, even if entries with other labels are added or reordered.
 		seen := map[string]int{}
 		for _, entry := range v {
 			label := labelOf(entry)
-			o.add(
-				fmt.Sprintf("%s[%s%d]", exactPath, label, seen[label]),
-				fieldPath{field.parent, field.key + "[]"},
-				entry,
-			)
+			o.add(fmt.Sprintf("%s[%s%d]", exactPath, label, seen[label]),
+				fieldPath{field.parent, field.key + "[]"}, entry)
 			seen[label]++
 		}
 	default:
@@ -97,7 +94,8 @@ func (o outputIndex) hasNumbers() bool {
 	return false
 }
 
-// labelOf returns what pairs an entry of a list with that of the other build, or "" if only its place does.
+// labelOf returns the label by which a list entry is matched between the builds, or "" if it is matched by position
+// alone.
 func labelOf(entry any) string {
 	object, _ := entry.(map[string]any)
 	for _, key := range labelKeys {
@@ -108,8 +106,8 @@ func labelOf(entry any) string {
 	return ""
 }
 
-// lostFields lists the outermost fields that are gone or have another type. A list that is empty or a field that is null
-// has lost none, but has moved.
+// lostFields lists the outermost fields that are gone or have another type. A list that has become empty or a field
+// that has become null does not count; [movedValues] reports those.
 func lostFields(before, after outputIndex) (lost []fieldPath) {
 	for f, types := range before.typesByField {
 		newTypes, exists := after.typesByField[f]

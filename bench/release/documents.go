@@ -53,7 +53,8 @@ func collectDocuments(dir string, oldTimes map[string]time.Time, stdout []byte) 
 	return docs
 }
 
-// jsonOf returns a JSON document, or the first lines of JSON Lines as a list. Of any other text it returns nil.
+// jsonOf returns a JSON object or array as it is, and the first lines of JSON Lines as an array. For any other text it
+// returns nil.
 func jsonOf(data []byte) json.RawMessage {
 	var values []json.RawMessage
 	for decoder := json.NewDecoder(bytes.NewReader(data)); len(values) < maxJSONLines; {
@@ -74,7 +75,7 @@ func jsonOf(data []byte) json.RawMessage {
 	return list
 }
 
-// columnsOf returns an object with an empty text for each column of a CSV file.
+// columnsOf returns an object with an empty string for each column of a CSV file.
 func columnsOf(data []byte) json.RawMessage {
 	header, _ := csv.NewReader(bytes.NewReader(data)).Read() // an empty file has no columns
 	columns := map[string]string{}

@@ -16,7 +16,8 @@ const (
 	trafficFlags  = " --input 1000 --output 100 --rate 2 --limit 100"
 )
 
-// readers are the commands that read data files, by the files' names. The earlier build rejects those of another kind.
+// readers lists the commands to try on a data file, by a pattern for the file's name. If a command does not suit the
+// file's content, the earlier build rejects it and it is not compared.
 var readers = []struct {
 	names    *regexp.Regexp
 	commands []string
@@ -43,7 +44,8 @@ var readers = []struct {
 // unsafeArgument matches a flag that runs a program, and a path that may lead out of the scratch folder.
 var unsafeArgument = regexp.MustCompile(`^--(policy|tool-command)(=|$)|(^|[=:,{] ?)[/~]|(^|[=/ ])\.\.(/|$)`)
 
-// playInputs plays the pages and the data files of a folder. Their sessions have no PATH, and so no shell.
+// playInputs compares the builds on the Markdown pages and the data files of a folder. Their sessions have no PATH, and
+// so no shell.
 func (r *runner) playInputs(folder string) {
 	folder, err := filepath.Abs(folder)
 	exitOnError(err)
@@ -51,7 +53,7 @@ func (r *runner) playInputs(folder string) {
 	exitOnError(os.RemoveAll(copied))
 	exitOnError(os.CopyFS(copied, os.DirFS(folder)))
 
-	// A page may name the folder by a path from anywhere.
+	// A page may refer to the folder by a path with any parent directories.
 	pathToFolder := regexp.MustCompile(`(?:[\w.-]*/)+` + regexp.QuoteMeta(filepath.Base(folder)) + `/`)
 	exitOnError(fs.WalkDir(os.DirFS(folder), ".", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {

@@ -6,19 +6,21 @@
 //	go run ./bench/release -only ^docs/ COMMIT      only the scripts, pages and files whose names match
 //	go run ./bench/release -judge -figures 100      report on the kept outputs again, in more detail
 //
-// The commands are those of the scripts in cmd/cli/testdata/script and of the manual's sh blocks, as the earlier commit
-// has them, or this checkout if a program is given. In each FOLDER, the data files are put to the commands that read
-// their kind, and the reprise commands of the Markdown pages are run. No other text of those pages is executed.
+// The commands come from the scripts in cmd/cli/testdata/script and from the manual's sh blocks. Both are read from the
+// earlier commit, or from this checkout if a program is given. In each FOLDER, the data files are passed to the
+// commands that read their kind, and the reprise commands of the Markdown pages are run. No other text of those pages
+// is executed.
 //
 // Each script, page or data file gets a scratch folder. Both builds run each command on the same state of that folder,
 // and the next command continues with what the earlier build left. So a difference belongs to one command, and today's
-// build has to open the earlier one's files. A command without --json or --out is also run with --json added, and a long
-// one only so. A command that the earlier build refuses or does not finish is not compared. Neither is one that names a
-// server, except for the mocks on loopback that the tests of the scripts and of the manual start too.
+// build has to open the earlier one's files. A command without --json or --out is first run with --json added, and then
+// as written unless that first run was slow. A command that the earlier build rejects or does not finish is not
+// compared. Neither is one that names a server, except for the mocks on loopback that the tests of the scripts and of
+// the manual start too.
 //
-// The report lists changed exit statuses, lost JSON fields and CSV columns, figures that move by over 15 %, and the
+// The report lists changed exit statuses, lost JSON fields and CSV columns, numbers that move by over 15 %, and the
 // number of commands that were left out for each reason. It does not compare text, the cells of CSV files, the lines of
-// a JSON Lines file after the 20th, or the figures of stored trials and of commands that use a server. A person must
+// a JSON Lines file after the 20th, or the numbers of stored trials and of commands that use a server. A person must
 // judge each difference. The exit status is 3 if a status changed or a field is gone, and 1 if the comparison failed.
 package main
 
@@ -69,7 +71,7 @@ func main() {
 	}
 }
 
-// exitOnError ends the program after an error of its own. What has run until then is kept.
+// exitOnError exits if the comparison itself has failed. The records that were written so far are kept.
 func exitOnError(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)

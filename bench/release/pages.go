@@ -20,7 +20,8 @@ var (
 		"(?m)^[ \t]*(?:\\$ )?((?:reprise |\\$?[A-Z]\\w*=|\\$[A-Z]).*)|`((?:reprise |[A-Z]\\w*=)[^`\n]*)`")
 )
 
-// playManual plays the sh blocks of each page as its test does: after "reprise init", and with a mock for the server.
+// playManual compares the builds on the sh blocks of the manual. Like the manual's own test, it runs each page after
+// "reprise init", with a mock for the server.
 func (r *runner) playManual() {
 	for _, name := range r.glob("README.md", "docs/*.md", "examples/README.md", "examples/*/README.md") {
 		r.withSession("manual", name, func(s *session) {
@@ -33,7 +34,8 @@ func (r *runner) playManual() {
 
 			s.allowedAddresses = slices.Clone(freePorts)
 			server := s.startServer("plugin", "cached", "per_output=1ms")
-			text = strings.NewReplacer("go run ./cmd/reprise ", "reprise ",
+			text = strings.NewReplacer(
+				"go run ./cmd/reprise ", "reprise ",
 				"http://localhost:8000", server).Replace(text)
 			s.env = append(s.env, "PATH="+os.Getenv("PATH"))
 			if !strings.Contains(text, "reprise init\n") {

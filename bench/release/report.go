@@ -49,16 +49,13 @@ func readReport(records io.Reader, maxShown int) (*diffReport, error) {
 	}
 }
 
-// add notes the differences of a command, and returns how far it was compared.
+// add records the differences of a command, and returns a phrase that says what was compared, such as "by status
+// alone".
 func (r *diffReport) add(record commandRecord, maxShown int) string {
 	title := record.Where + ": reprise " + strings.Join(record.Args, " ")
 	if record.Before.Status != record.After.Status {
-		change := strings.Replace(
-			fmt.Sprintf("%d → %d", record.Before.Status, record.After.Status),
-			fmt.Sprint(statusKilled),
-			"killed, as at the time limit",
-			1,
-		)
+		change := strings.Replace(fmt.Sprintf("%d → %d", record.Before.Status, record.After.Status),
+			fmt.Sprint(statusKilled), "killed, as at the time limit", 1)
 		lines := append([]string{title}, lastMessage(record.After.Stderr)...)
 		r.statusChanges[change] = append(r.statusChanges[change], strings.Join(lines, "\n      "))
 	}
@@ -99,7 +96,8 @@ func lastMessage(stderr string) []string {
 	return lines[first:]
 }
 
-// groupOf names a command and the first keys that moved, so that commands with one cause tend to stand together.
+// groupOf returns a heading made of the subcommand and the first keys whose values moved, so that differences with the
+// same cause tend to be listed together.
 func groupOf(args, moved []string) string {
 	const maxKeys = 6
 	var keys []string

@@ -18,16 +18,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 )
 
-// Statuses: that of bad input, and that of a process which was killed, as at its time limit.
+// These are the exit statuses for bad input, and for a process that was killed, for example at its time limit.
 const (
 	statusBadInput = 2
 	statusKilled   = -1
 )
 
-// longCPUS is the CPU time in seconds above which a command is not run in both of its forms.
+// longCPUS is the CPU time in seconds above which a command that ran with --json added is not also run as written.
 const longCPUS = 0.5
 
-// commandRecord is what became of one command.
+// commandRecord is a line of release.jsonl: both builds' results for one command, or the reason for skipping it.
 type commandRecord struct {
 	Last          bool   // it only marks the end of a whole comparison
 	Source, Where string // such as "scripts" and the script's name
@@ -37,7 +37,7 @@ type commandRecord struct {
 	Before, After buildResult
 }
 
-// buildResult is what one build made of a command.
+// buildResult is the result of running a command with one build.
 type buildResult struct {
 	Status    int
 	CPUS      float64
@@ -49,7 +49,7 @@ type buildResult struct {
 // runner holds what all sessions share.
 type runner struct {
 	oldProgram, newProgram string
-	sourceDir, scratchDir  string // the tree with the scripts and the manual, and the parent of all folders of work
+	sourceDir, scratchDir  string // the tree with the scripts and the manual; the parent of the sessions' folders
 	only                   *regexp.Regexp
 	timeLimit              time.Duration
 	records                *json.Encoder
@@ -61,7 +61,7 @@ type session struct {
 	kind, name, dir  string
 	env              []string
 	allowedAddresses []string // the addresses that commands may name
-	stdin, stdout    []byte   // of the next command, and of the last one
+	stdin, stdout    []byte   // the next command's input, and the last command's output
 	stopFuncs        []func()
 }
 
@@ -74,7 +74,7 @@ func (r *runner) withSession(kind, name string, play func(*session)) {
 	}
 
 	fmt.Fprintln(os.Stderr, name)
-	// Confined, the program follows no URL that a file names.
+	// input.Confine keeps the program from following a URL that a file names.
 	s.env = []string{
 		"WORK=" + s.dir,
 		"HOME=/no-home",
@@ -92,12 +92,7 @@ func (r *runner) withSession(kind, name string, play func(*session)) {
 }
 
 func (s *session) recordSkip(args []string, why string) {
-	exitOnError(s.records.Encode(commandRecord{
-		Source:  s.kind,
-		Where:   s.name,
-		Args:    args,
-		Skipped: why,
-	}))
+	exitOnError(s.records.Encode(commandRecord{Source: s.kind, Where: s.name, Args: args, Skipped: why}))
 }
 
 // compareBuilds runs a command with both builds. If it has neither --json nor --out, it is first run with --json added.
@@ -138,6 +133,7 @@ func (s *session) compareBuilds(args []string) {
 }
 
 // runBoth runs each build in a copy of startDir, under the same path. It moves the earlier build's copy to resultDir.
+// Today's build is skipped if the earlier one rejects the command or is killed.
 func (s *session) runBoth(args []string, startDir, resultDir string) commandRecord {
 	record := commandRecord{Source: s.kind, Where: s.name, Args: args}
 	record.Live = slices.ContainsFunc(args, func(arg string) bool {
@@ -167,7 +163,7 @@ func (s *session) runBoth(args []string, startDir, resultDir string) commandReco
 	return record
 }
 
-// runProgram runs a program in the session's folder.
+// runProgram runs a program in the session's folder and environment, and kills it at the time limit.
 func (s *session) runProgram(limit time.Duration, program string, args ...string) buildResult {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

@@ -22,18 +22,15 @@ var (
 	setupCommands = []string{"awk", "chmod", "cp", "cut", "grep", "mkdir", "mv", "python3", "rm", "sed", "sh"}
 )
 
-// playScripts plays the test scripts. It does not use testscript, which can neither limit one command's time nor run it
-// twice.
+// playScripts compares the builds on the test scripts. It does not use testscript, which can neither limit one
+// command's time nor run a command twice.
 func (r *runner) playScripts() {
 	for _, name := range r.glob("cmd/cli/testdata/script/*.txtar") {
 		r.withSession("scripts", name, func(s *session) {
 			archive, err := txtar.ParseFile(filepath.Join(r.sourceDir, name))
 			exitOnError(err)
 			exitOnError(txtar.Write(archive, s.dir))
-			exitOnError(os.CopyFS(
-				filepath.Join(s.dir, "examples"),
-				os.DirFS(filepath.Join(r.sourceDir, "examples")),
-			))
+			exitOnError(os.CopyFS(filepath.Join(s.dir, "examples"), os.DirFS(filepath.Join(r.sourceDir, "examples"))))
 			s.env = append(s.env,
 				"PATH="+os.Getenv("PATH"),
 				"PYTHONPATH="+filepath.Join(r.sourceDir, "python"),
@@ -59,7 +56,8 @@ func (r *runner) glob(patterns ...string) (names []string) {
 	return names
 }
 
-// playLine carries out a script's line. If a preparation fails, the earlier build rejects the command that needs it.
+// playLine carries out a script's line. It ignores the failure of a setup command, because the earlier build then
+// rejects the command that depends on it.
 func (s *session) playLine(line string) {
 	prefix := scriptPrefix.FindString(line)
 	words := splitScriptLine(line[len(prefix):], s.getenv)
@@ -94,7 +92,8 @@ func (s *session) playLine(line string) {
 	}
 }
 
-// splitScriptLine splits a line as testscript does: variables are expanded outside single quotes, and split no word.
+// splitScriptLine splits a line as testscript does. Variables are expanded outside single quotes, and their values are
+// not split into words.
 func splitScriptLine(line string, getenv func(string) string) (words []string) {
 	for _, word := range scriptWord.FindAllString(line, -1) {
 		if strings.HasPrefix(word, "#") {

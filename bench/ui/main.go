@@ -88,7 +88,7 @@ func printRow(name string, cells []string) {
 	fmt.Println()
 }
 
-// timeAnswer sends a form to a new page, whose cache is empty, and returns the CPU seconds until each stage.
+// timeAnswer posts a form to a new server, whose cache is empty, and returns the CPU seconds until each stage.
 func timeAnswer(form string) [numStages]float64 {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -118,11 +118,12 @@ func timeAnswer(form string) [numStages]float64 {
 	return watch.cpuSByStage
 }
 
-// stopwatch runs the page's command, and notes the time when the page has drawn the event of a stage.
+// stopwatch runs the page's command and forwards its progress events. It notes the CPU time once the page has rendered
+// the event that completes a stage.
 type stopwatch struct {
 	startCPUS   float64
 	cmd         *exec.Cmd
-	stderr      io.Writer // the page's
+	stderr      io.Writer // the page's writer, to which the events are forwarded
 	partialLine []byte
 	numTrials   int
 	commandCPU  time.Duration

@@ -23,7 +23,7 @@ import (
 // catalogEntry is a catalogue item, such as a GPU or a router.
 type catalogEntry struct {
 	Name     string            `json:"name"`
-	Key      string            `json:"key,omitempty"` // set if the list covers several keys
+	Key      string            `json:"key,omitempty"` // the configuration key, if the list covers several
 	Rules    []string          `json:"rules,omitempty"`
 	Settings []string          `json:"settings,omitempty"`
 	About    string            `json:"about"`
@@ -31,7 +31,7 @@ type catalogEntry struct {
 	*study.GPUFacts
 	*study.ModelFacts
 
-	cells    []string               // in the columns of its list, in place of About
+	cells    []string               // one for each column of the list, printed in place of About
 	hasAlias func(name string) bool // may be nil
 }
 
@@ -39,7 +39,7 @@ type catalogEntry struct {
 var catalog = []struct {
 	kind, short string
 	entries     func() []catalogEntry
-	columns     []string // nil: each entry has a sentence
+	columns     []string // nil if the entries are described in sentences
 }{
 	{"engines", "Serving engines and their rule sets (engine.backend, engine.rules)", engineEntries, nil},
 	{"routers", "Local and global routers (cluster.router.mode, cluster.global_router.mode)", routerEntries, nil},
@@ -89,8 +89,8 @@ func newCatalog() *cobra.Command {
   reprise catalog formats --json`, subcommands...)
 }
 
-// matchingEntries returns the entries whose name has every word. If there are none, it tries the words
-// as another name of an entry.
+// matchingEntries returns the entries whose name contains every word, ignoring case. If there are none, it tries the
+// joined words as an alias of an entry.
 func matchingEntries(entries []catalogEntry, words []string) []catalogEntry {
 	matches := slices.DeleteFunc(slices.Clone(entries), func(e catalogEntry) bool {
 		return slices.ContainsFunc(words, func(w string) bool {
@@ -151,7 +151,6 @@ func textRow(name string, texts ...string) []screen.Cell {
 	return row
 }
 
-// sentences describes an entry.
 func (e *catalogEntry) sentences() []string {
 	sentences := []string{e.About}
 	for _, name := range e.Rules {
@@ -251,7 +250,7 @@ func gpuEntries() (list []catalogEntry) {
 	return list
 }
 
-// printGPUFile prints the GPU that the words name, or else all that they matched.
+// printGPUFile prints as CSV the GPU that the words name, or else all GPUs in matched.
 func printGPUFile(w io.Writer, words []string, matched []catalogEntry) error {
 	if g, err := hardware.Find(strings.Join(words, " ")); err == nil {
 		return hardware.WriteCSV(w, []hardware.GPU{g})

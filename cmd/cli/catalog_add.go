@@ -95,7 +95,7 @@ parameters that are then printed with the model card. The families are:
 	return cmd
 }
 
-// modelToAdd reads the model of a path on this machine, or downloads that of a Hugging Face id or page.
+// modelToAdd reads a model from a local path, or downloads its description if source is a Hugging Face id or URL.
 func modelToAdd(ctx context.Context, source, family string) (*arch.Model, error) {
 	id := strings.TrimSuffix(strings.TrimPrefix(source, hub.DefaultEndpoint+"/"), "/")
 	_, err := os.Stat(source)
@@ -175,7 +175,7 @@ func modelFacts(m *arch.Model) *study.ModelFacts {
 	return facts
 }
 
-// modelCells returns a model's row in the catalogue. The cache per token is in bf16.
+// modelCells returns a model's row in the catalogue. The KV cache size per token assumes bf16.
 func modelCells(m *arch.Model) []string {
 	format := m.Weights[arch.Experts].Name
 	formatCount := func(n int64) string {

@@ -47,7 +47,7 @@ func gitDir(dir string) string {
 	return linkedDir
 }
 
-// resolveGitHead resolves HEAD to a commit.
+// resolveGitHead returns the commit of HEAD in the git directory dir, or "" if it cannot be found.
 func resolveGitHead(dir string) string {
 	head := firstLine(filepath.Join(dir, "HEAD"))
 	ref, isSymbolic := strings.CutPrefix(head, "ref: ")

@@ -19,7 +19,7 @@ func (f columnFlag) String() string {
 	if *f.columns == (sheet.Columns{}) {
 		return ""
 	}
-	text, _ := json.Marshal(f.columns) // it holds only texts
+	text, _ := json.Marshal(f.columns) // a struct of strings cannot fail
 	return string(text)
 }
 

@@ -10,13 +10,14 @@ import (
 
 // commonUse is what a command shows when it needs arguments and has none.
 type commonUse struct {
-	arguments    string   // what the command needs, unless it says so itself
+	arguments    string   // what the command needs; empty if it words that error itself
 	example      []string // commands to run in turn
-	precondition string   // when the example runs, if the files of init are not enough
+	precondition string   // what the example assumes, if more than the files of reprise init
 
-	// The example replaces the error's remedies, unless they name other ways to use the command.
+	// keepsRemedies is set if the error's remedies name other ways to use the command. Otherwise the example replaces
+	// them.
 	keepsRemedies bool
-	takesMeans    bool // the mean lengths and a rate can stand in for the example's trace
+	takesMeans    bool // --input, --output and --rate can replace the example's trace
 }
 
 const (
@@ -113,7 +114,7 @@ var commonUses = map[string]commonUse{
 	},
 }
 
-// addTo makes the example the remedy of an error.
+// addTo adds the example to an error, in place of the error's own remedies unless keepsRemedies is set.
 func (u commonUse) addTo(err error) error {
 	message := usererr.Of(err)
 	if !u.keepsRemedies {

@@ -89,13 +89,11 @@ type compareFlags struct {
 	json, csv, markdown        bool
 }
 
-// addGates adds --fail-on-regression.
 func (f *compareFlags) addGates(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.gates, "fail-on-regression", nil,
 		"exit with 3 on a regression above `FIGURE=PERCENT`, such as p90_ttft=5%, or if the new side does less of the work")
 }
 
-// optionsWithGates returns the options with the gates of --fail-on-regression.
 func (f *compareFlags) optionsWithGates() (compare.Options, error) {
 	opts, err := f.compareOptions()
 	if err != nil {
@@ -159,9 +157,9 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 	return cmd
 }
 
-// parseRunGroups splits arguments at "--" into two groups, or else makes a group of each, and two of
-// a folder of replay --against. Unlike elsewhere, flags may follow the "--". It returns nil
-// if those flags ask for help.
+// parseRunGroups splits the arguments at "--" into two groups of runs. Without "--", each argument is a group, except
+// that a folder of replay --against gives two. Unlike in other commands, flags may follow the "--". If they include
+// --help, it prints the help and returns no groups.
 func parseRunGroups(cmd *cobra.Command, args []string) ([][]string, error) {
 	dash, flags := cmd.ArgsLenAtDash(), cmd.Flags()
 	var groups [][]string
@@ -228,7 +226,8 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	return f.compareSides(cmd, paths, opts, reports.Comparisons.Tables)
 }
 
-// compareSides compares two sides and prints the result, with layOut if it is text.
+// compareSides compares the runs in paths[0] with those in paths[1], prints the result and checks the gates. layOut
+// builds the tables for text and Markdown.
 func (f *compareFlags) compareSides(
 	cmd *cobra.Command,
 	paths [][]string,
@@ -261,12 +260,12 @@ func (f *compareFlags) compareSides(
 				Remedy("Complete it by repeating its replay with --resume, or remove --strict.")
 		}
 
-		// CSV has no place for warnings, so they go to standard error.
 		differs := "work differs: " + human.Printable(reports.FormatDifferences(r.Work...))
 		if !r.SameWork && f.strict {
 			return usererr.New("--strict refuses these runs, because their %s", differs).
 				Remedy("Remove --strict to compare them anyway.")
 		} else if !r.SameWork && f.csv {
+			// CSV has no place for warnings, so they go to standard error.
 			printRemark(cmd.ErrOrStderr(), differs)
 		}
 		if f.csv {
@@ -324,8 +323,7 @@ func printResult(w io.Writer, asJSON, asMarkdown bool, value any, tables ...page
 		return page.WriteMarkdown(w, tables)
 	}
 	file, ok := w.(*os.File)
-	return page.WriteText(w, tables,
-		ok && term.IsTerminal(int(file.Fd())) && os.Getenv("NO_COLOR") == "")
+	return page.WriteText(w, tables, ok && term.IsTerminal(int(file.Fd())) && os.Getenv("NO_COLOR") == "")
 }
 
 func (f *compareFlags) compareVariation(w, stderr io.Writer, paths [][]string) error {

@@ -43,7 +43,7 @@ func leafKeys(tree []keys.Key) (leaves []keys.Key) {
 	return leaves
 }
 
-// addCompletion registers shell completion for a flag.
+// addCompletion registers shell completion for a flag, which must already be defined.
 func addCompletion(cmd *cobra.Command, flag string, completions cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, completions); err != nil {
 		panic(err) // there is no such flag

@@ -36,7 +36,8 @@ func (d bareDuration) Set(text string) error {
 	return d.Value.Set(duration.String())
 }
 
-// parseDuration reads the time that a flag was given.
+// parseDuration parses the value of a duration flag. A number other than 0 needs a unit unless numberMeansSeconds is
+// set.
 func parseDuration(text string, numberMeansSeconds bool) (time.Duration, error) {
 	_, numberErr := strconv.ParseFloat(text, 64)
 	seconds, secondsErr := time.ParseDuration(text + "s")
@@ -54,7 +55,7 @@ func parseDuration(text string, numberMeansSeconds bool) (time.Duration, error) 
 	return seconds, nil
 }
 
-// acceptSeconds wraps the duration flags of cmd and its subcommands.
+// acceptSeconds wraps the duration flags of cmd and its subcommands in a [bareDuration].
 func acceptSeconds(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Value.Type() != "duration" {
@@ -62,7 +63,7 @@ func acceptSeconds(cmd *cobra.Command) {
 		}
 		flag.Value = bareDuration{flag.Value, bareNumberIsSeconds[flag.Name]}
 		if flag.DefValue == time.Duration(0).String() {
-			flag.DefValue = "0" // keeps it out of the help
+			flag.DefValue = "0" // pflag omits this default from the help
 		}
 	})
 

@@ -21,7 +21,7 @@ import (
 // isEngineLog reports whether an argument is the log of vLLM or SGLang, without a benchmark's result.
 func isEngineLog(path string) bool { return enginelog.KindOf(path) == enginelog.Alone }
 
-// checkLogIsAlone rejects any other input beside the engine's log that is among the arguments.
+// checkLogIsAlone rejects any further argument or --pass-log. One of args must be an engine's log.
 func (f *fitFlags) checkLogIsAlone(args []string) error {
 	if f.passLogs != nil {
 		return usererr.Conflict("--pass-log", "an engine's log").Remedy("Remove one of them.")
@@ -40,8 +40,8 @@ func (f *fitFlags) checkLogIsAlone(args []string) error {
 		Remedy("Give one alone, or join the logs of several servers with kubectl logs --prefix")
 }
 
-// openEngineLog reads the log that the arguments name, and what the flags say of its server. unused has findings for
-// the flags that have no effect with a log.
+// openEngineLog reads the log that the arguments name, and the server's configuration from the flags. unused has
+// findings for the flags that have no effect with a log.
 func (f *fitFlags) openEngineLog(
 	cmd *cobra.Command, args []string,
 ) (log *enginelog.Log, base *config.Base, unused metrics.Findings, err error) {
@@ -53,14 +53,12 @@ func (f *fitFlags) openEngineLog(
 		return nil, nil, nil, err
 	}
 
-	// Besides the keys that no fit reads, those that describe the load have no effect with a log.
+	// With a log, the keys that describe the load have no effect, in addition to the keys in unusedByFit.
 	unused = f.unusedKeyFindings(cmd, base, measurement.Pace{})
 	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
 		within := func(section string) bool { return keys.Within(key, section) }
 		describesLoad := slices.ContainsFunc(
-			[]string{"trace", "metrics", "seed", "cluster.router", "cluster.num_instances"},
-			within,
-		)
+			[]string{"trace", "metrics", "seed", "cluster.router", "cluster.num_instances"}, within)
 		if describesLoad && !slices.ContainsFunc(unusedByFit, within) && f.correction.isOnCommandLine(cmd, key) {
 			unused.Join(metrics.NoEffect(base.NameOf(key), "an engine's log shows the load of each server"))
 		}

@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// eventStream writes the progress of a study as lines of JSON. Its zero value writes nothing. Goroutines may share it.
+// eventStream writes the progress of a study as lines of JSON. Its zero value writes nothing. It is safe for concurrent
+// use.
 type eventStream struct {
 	mu        sync.Mutex
 	out       io.Writer
@@ -44,7 +45,7 @@ func (e *eventStream) emit(event study.Event) {
 		e.numTrials++
 	}
 	event.Trials = e.numTrials
-	_ = json.NewEncoder(e.out).Encode(event) // the result does not depend on it
+	_ = json.NewEncoder(e.out).Encode(event) // a lost event does not affect the result
 }
 
 // fleetEmitter returns a function that emits an event of this kind for a fleet.

@@ -19,7 +19,7 @@ const (
 	exitInterrupted = 130 // as shells report a SIGINT
 )
 
-// exitError is an error with its own exit code. Other errors count as bad input.
+// exitError is an error with its own exit code. [reportError] treats most other errors as bad input.
 type exitError struct {
 	code int
 	err  error
@@ -39,13 +39,14 @@ func asRunFailure(err error) error {
 // noFileMessage is the message for a command that was interrupted before it had a result.
 const noFileMessage = "interrupted: no file was written"
 
-// notReplacedError is the error of a command that saved its result beside the one that it was to replace.
+// notReplacedError reports that a command kept the result at oldPath, and saved its new result at newPath instead.
 func notReplacedError(oldPath, newPath, reason string) error {
 	return asRunFailure(usererr.New("%s is unchanged, because the new result %s", oldPath, reason).
 		Remedy("Find the new result in %s.", newPath))
 }
 
-// appendError adds a later error to the first. It is printed last, and sets the exit code only if it is alone.
+// appendError combines two errors, either of which may be nil. The later error is printed last, and sets the exit code
+// only if the first is nil.
 func appendError(first, later error) error {
 	switch {
 	case first == nil || later == nil:

@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// explainSpeed compares a measurement with the prediction for its servers. flag is one of the flags that describe them.
+// explainSpeed compares a measurement with the prediction for its servers. serverFlag names one of the given flags that
+// describe the servers, for use in errors.
 func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, serverFlag string) error {
 	if slices.ContainsFunc(args, isSimulation) {
 		return usererr.Conflict("--"+serverFlag, "a simulated run").Because("a simulation describes its own servers").
@@ -54,15 +55,14 @@ func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path 
 	logs := logruns.Set{Tool: toolInfo()}
 	defer logs.Close()
 
-	result, err := health.OfLog(&logs, path, f.options, func(
-		dir string, o diagnose.Options,
-	) (*diagnose.Diagnosis, error) {
-		d, err := diagnoseRun(ctx, cmd, dir, o, f.quiet)
-		if err == nil {
-			d.Findings.Join(sloFindings(cmd.Flags())...)
-		}
-		return d, err
-	})
+	result, err := health.OfLog(&logs, path, f.options,
+		func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error) {
+			d, err := diagnoseRun(ctx, cmd, dir, o, f.quiet)
+			if err == nil {
+				d.Findings.Join(sloFindings(cmd.Flags())...)
+			}
+			return d, err
+		})
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// describeFailure describes the error that has ended a command with an exit code.
+// describeFailure builds the JSON document for an error that has ended a command with the given exit code.
 func describeFailure(err error, code int) study.Failure {
 	failure := study.Failure{
 		Schema:   study.FailureSchema,
@@ -73,8 +73,7 @@ func describeFailure(err error, code int) study.Failure {
 
 	// A single problem gets the error's full text, with the locations that its wrappers have added, unless the problem
 	// is about a setting.
-	isOfSetting := errors.As(err, new(*keys.Problem)) ||
-		errors.As(err, new(*setting.Error))
+	isOfSetting := errors.As(err, new(*keys.Problem)) || errors.As(err, new(*setting.Error))
 	if len(failure.Problems) == 1 && !isOfSetting {
 		failure.Problems[0].Text = err.Error()
 	}
@@ -94,7 +93,7 @@ func describeFailure(err error, code int) study.Failure {
 	return failure
 }
 
-// fleetMemoryError is a lack of memory in the fleet of a configuration.
+// fleetMemoryError wraps an out-of-memory error with what [describeFailure] needs to suggest another layout.
 type fleetMemoryError struct {
 	error
 	base           *config.Base
@@ -119,7 +118,7 @@ func withLayout(err error, builder *sweep.TrialBuilder, base *config.Base, grid 
 	return &fleetMemoryError{err, base, space.LongestCall(builder, base, grid), startingFits}
 }
 
-// addRemedies says in a sweep what would help servers that do not start, or that reject requests.
+// addRemedies adds suggestions to the result of a sweep whose servers do not start or reject requests.
 func addRemedies(s *study.Sweep, builder *sweep.TrialBuilder, base *config.Base, grid sweep.Grid) {
 	if slo.FactsOfFindings(s.Findings...).NoStart {
 		s.Repairs = space.Repairs(builder, base, grid)
@@ -196,7 +195,8 @@ func problemsOf(err error) (problems []study.Problem) {
 	return problems
 }
 
-// problemsOfMessage adds a message's remedies to the problems of its causes, unless the message is itself the problem.
+// problemsOfMessage returns the message itself as the only problem if it blames another flag than its cause does, or if
+// it has a flag or advice and causes is nil. Otherwise it adds the message's remedies to causes, and returns them.
 func problemsOfMessage(message *usererr.Error, causes []study.Problem) []study.Problem {
 	flag := message.Flag()
 	cause := message.Unwrap()

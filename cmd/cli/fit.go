@@ -115,7 +115,7 @@ func (f *fitFlags) addServerFlags(cmd *cobra.Command) {
 
 const measurementRemedy = "Name a benchmark's result, a log, or the folder of a run."
 
-// run runs the kind of fit that the arguments call for.
+// run chooses and runs the kind of fit that the arguments call for.
 func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 	if err := checkFitOutput(f.outFile); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 		return f.runCorrection(cmd, args)
 	}
 
-	// A misspelt name says nothing of the kind of fit.
+	// Report a missing file first, because a misspelt name does not show which kind of fit was meant.
 	for _, path := range args {
 		if _, err := os.Stat(path); err != nil && len(f.passLogs) == 0 {
 			return usererr.Of(err).Remedy(measurementRemedy)
@@ -162,7 +162,7 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 	return f.runPassLogs(cmd.Context(), cmd.OutOrStdout(), args)
 }
 
-// runPassLogs fits a model to pass logs.
+// runPassLogs fits a latency model to the forward passes in --pass-log and in the passes.jsonl of the runs.
 func (f *fitFlags) runPassLogs(ctx context.Context, w io.Writer, runs []string) error {
 	if f.configFile != "" && len(runs) == 0 {
 		return usererr.Needs("--config "+f.configFile, "the run that it describes").
@@ -284,12 +284,9 @@ func printCard(out io.Writer, card *fit.Card, frontEndSummary string) error {
 
 	fmt.Fprintf(w, "all forward passes together: %.3f of the logged time\n%s\n", card.Total, frontEndSummary)
 	_, err := fmt.Fprintf(w, "domain: %d to %d new tokens, %d to %d decodes, %d to %d tokens of context\n",
-		card.Domain.Tokens[0],
-		card.Domain.Tokens[1],
-		card.Domain.Decodes[0],
-		card.Domain.Decodes[1],
-		card.Domain.Context[0],
-		card.Domain.Context[1])
+		card.Domain.Tokens[0], card.Domain.Tokens[1],
+		card.Domain.Decodes[0], card.Domain.Decodes[1],
+		card.Domain.Context[0], card.Domain.Context[1])
 	return err
 }
 

@@ -24,10 +24,10 @@ import (
 type correctionFlags struct {
 	keyFlags        keyFlags
 	set             []string
-	requestFitFlags []string // names of the flags that apply only to such files
+	requestFitFlags []string // names of the flags that a fit of forward passes rejects
 }
 
-// add must be called after the flags that fit has for all kinds of input have been added.
+// add defines the flags of a correction. cmd must already have the flags in [modelFlags].
 func (f *correctionFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	endGroup := beginGroup(cmd, systemGroup)
@@ -57,7 +57,7 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 		f.requestFitFlags = append(f.requestFitFlags, k.name)
 	}
 
-	// The caller has defined the flags of the model, and every kind of fit takes them.
+	// The model flags are appended last so that they stay out of requestFitFlags: every kind of fit takes them.
 	f.keyFlags.shortFlags = append(f.keyFlags.shortFlags, modelFlags...)
 }
 
@@ -109,8 +109,8 @@ func (f *fitFlags) usageNote(outcome *fitting.Outcome) page.Table {
 	return page.Table{Note: assumes + "To use it, add --fitted " + f.outFile + " to simulate, sweep or recommend."}
 }
 
-// saveAndPrint writes and prints a correction. The text opens with any metric that stays far off, and with what was
-// fitted.
+// saveAndPrint saves a correction unless it was rejected, and prints the outcome. The text opens with the worst metric
+// if that is still far off, and with what was fitted.
 func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fitting.Outcome, tables ...page.Table) (err error) {
 	opening := outcome.Misfit()
 	if opening != "" && f.json {
@@ -198,7 +198,7 @@ func mediansTable(outcome *fitting.Outcome) (table page.Table) {
 	return table
 }
 
-// findingsTable has the findings of a correction, and the columns that it did not read.
+// findingsTable lists the findings of a correction, and the unread columns of its logs.
 func findingsTable(outcome *fitting.Outcome) page.Table {
 	table := page.Table{Findings: outcome.Findings}
 	var notRead []string
@@ -237,7 +237,7 @@ func cardNotes(card *fit.Card) []string {
 	return notes
 }
 
-// loadNotes says in sentences to what a correction was fitted.
+// loadNotes returns sentences on the measured loads: what the fit assumed about them, and which requests it used.
 func loadNotes(outcome *fitting.Outcome) (notes []string) {
 	requests := outcome.Card.Requests
 	if outcome.RandomRouting {
@@ -246,8 +246,7 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 	}
 	if effect := outcome.TextEffect(); effect != "" {
 		notes = append(notes, fmt.Sprintf(
-			"Later runs assume text (%s at these loads), unless they have --set latency.routing=random.",
-			effect))
+			"Later runs assume text (%s at these loads), unless they have --set latency.routing=random.", effect))
 	}
 
 	allRebuilt := len(outcome.Loads) > 1 &&
@@ -301,8 +300,8 @@ func loadNotes(outcome *fitting.Outcome) (notes []string) {
 	return notes
 }
 
-// addPathsToFitAdvice puts the paths of this run into the advice of a printed summary. A stored summary must not have
-// them.
+// addPathsToFitAdvice rewrites a summary's advice to run reprise fit, so that it names the paths of this run. It is
+// only for printing, because a stored summary must not contain these paths.
 func addPathsToFitAdvice(cfg *config.Config, r *config.Result) {
 	logged := r.Summary.Logged
 	if logged == nil || logged.Advice == "" || len(cfg.Trace.Path) != 1 {
@@ -313,7 +312,9 @@ func addPathsToFitAdvice(cfg *config.Config, r *config.Result) {
 	if r.Dir != "" {
 		fleet = "--config " + r.Dir
 	}
-	if n := cfg.Cluster.NumInstances; n != nil && *n == 1 { // one instance may be the default, which fit does not take
+
+	// A count of 1 may be just the default, and fit needs an explicit count.
+	if n := cfg.Cluster.NumInstances; n != nil && *n == 1 {
 		fleet += " --instances N"
 	}
 	logged.Advice = fmt.Sprintf("reprise fit --requests %s %s corrects the prediction, if this fleet wrote the log",

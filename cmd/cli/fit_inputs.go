@@ -33,7 +33,7 @@ func isSimulation(path string) bool {
 
 var passLogField = regexp.MustCompile(`(?i)\bt_(start|end)_ns|decode_reqs`)
 
-// holdsRequests reports whether an argument of fit is a request log or a benchmark's result, and no pass log.
+// holdsRequests reports whether an argument of fit is a request log or a benchmark's result, rather than a pass log.
 func holdsRequests(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		isFolder := err == nil && info.IsDir()
@@ -48,7 +48,6 @@ func holdsRequests(path string) bool {
 	return len(head) > 0 && !passLogField.Match(head)
 }
 
-// checkNotURL returns an error if a measurement is given as a URL.
 func checkNotURL(path string) error {
 	if !traffic.IsURL(path) {
 		return nil
@@ -59,8 +58,8 @@ func checkNotURL(path string) error {
 		Remedy("To read the traffic from a Prometheus, give its URL to simulate, sweep or recommend.")
 }
 
-// measurementPaths returns the files and runs that the arguments of fit --requests stand for. A folder of
-// repetitions or of a live sweep stands for its runs.
+// measurementPaths expands the arguments of fit or explain into files and runs. A folder of repetitions or of a live
+// sweep is replaced by its runs.
 func measurementPaths(args []string) (paths []string, err error) {
 	for _, path := range args {
 		if err := checkNotURL(path); err != nil {
@@ -70,7 +69,7 @@ func measurementPaths(args []string) (paths []string, err error) {
 			return nil, usererr.Of(err).Remedy(measurementRemedy)
 		}
 
-		// Try the path as a run or its repetitions, and then as a live sweep. Anything else stands for itself.
+		// Try the path as a run or its repetitions, and then as a live sweep. Anything else is kept as it is.
 		runPaths, err := runs.Find(path)
 		if err != nil && runs.Sides(path) != nil {
 			return nil, usererr.New("the folder %s holds two sides, whose servers differ", path).
@@ -87,7 +86,7 @@ func measurementPaths(args []string) (paths []string, err error) {
 	return paths, nil
 }
 
-// isOnCommandLine reports whether a flag or --set gave a key, and not a configuration file.
+// isOnCommandLine reports whether a key was set by a flag or by --set.
 func (f *correctionFlags) isOnCommandLine(cmd *cobra.Command, key string) bool {
 	byFlag := func(k keyFlag) bool {
 		return keys.Within(key, k.key) && cmd.Flags().Changed(k.name)
@@ -100,7 +99,7 @@ func (f *correctionFlags) isOnCommandLine(cmd *cobra.Command, key string) bool {
 	return slices.ContainsFunc(f.keyFlags.shortFlags, byFlag) || slices.ContainsFunc(f.set, bySet)
 }
 
-// withoutFileKeys returns base without what a configuration file says in a section.
+// withoutFileKeys returns base without the keys in a section, except those set by a flag or by --set.
 func (f *correctionFlags) withoutFileKeys(cmd *cobra.Command, base *config.Base, section string) *config.Base {
 	for _, leaf := range base.Leaves() {
 		if keys.Within(leaf.Path, section) && !f.isOnCommandLine(cmd, leaf.Path) {
@@ -147,8 +146,7 @@ func (f *fitFlags) loadServerConfig(
 		}
 	}
 
-	if rate := flags.Lookup("rate"); slices.Contains(
-		[]string{"inf", "infinity"}, strings.ToLower(rate.Value.String())) {
+	if rate := flags.Lookup("rate"); slices.Contains([]string{"inf", "infinity"}, strings.ToLower(rate.Value.String())) {
 		pace.Rate = math.Inf(1)
 		rate.Changed = false // arrival.rate takes only finite numbers
 	}
@@ -161,12 +159,12 @@ func (f *fitFlags) loadServerConfig(
 		return nil, pace, err
 	}
 
-	// A configuration file's settings are for the trace that was replayed, not for the runs' logs.
+	// The trace section of a configuration file describes the trace that was replayed, not the runs' logs.
 	if onlyRuns {
 		base = f.correction.withoutFileKeys(cmd, base, "trace")
 	}
 
-	// With --target, a configuration file's warm-up is that of other traffic.
+	// --target sends its own loads, so the warm-up and window in a configuration file do not apply.
 	if paths == nil {
 		base = f.correction.withoutFileKeys(cmd, base, "metrics")
 	}
@@ -194,8 +192,9 @@ func (f *fitFlags) loadServerConfig(
 var unusedByFit = []string{"arrival", "limits", "sla", "output", "cluster.faults", "cluster.usd_per_gpu_hour",
 	"trace.path", "trace.input", "trace.output", "trace.cached", "trace.spread", "trace.pause_s"}
 
-// unusedKeyFindings reports the keys that a correction does not read. Those of a configuration file are expected there
-// and get only a note. Those of a run were given to that run, and get no finding.
+// unusedKeyFindings reports the keys that a correction does not read. Keys on the command line get a caution. Keys in a
+// configuration file are expected there, and get only a note. Keys stored in a run were meant for that run, and get no
+// finding.
 func (f *fitFlags) unusedKeyFindings(
 	cmd *cobra.Command, base *config.Base, pace measurement.Pace,
 ) (findings metrics.Findings) {
@@ -220,8 +219,8 @@ func (f *fitFlags) unusedKeyFindings(
 	return findings
 }
 
-// instanceCountWarning warns of a configuration of a whole fleet for a replay that had one target, which is
-// more often a trial on one server than a router.
+// instanceCountWarning warns if --config describes several instances but the replay at path had one target. Such a
+// target is more often a single server than a router.
 func (f *fitFlags) instanceCountWarning(
 	cmd *cobra.Command, base *config.Base, path string,
 ) (findings metrics.Findings) {

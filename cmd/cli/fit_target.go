@@ -24,13 +24,13 @@ import (
 	"github.com/reprise-sim/reprise/live"
 )
 
-// defaultFitFile is the --out of a measurement, which takes too long to be only a check.
+// defaultFitFile is the default of --out with --target. A measurement takes too long for its result to be discarded.
 const defaultFitFile = "fitted.json"
 
-// runsSuffix turns the name of a fit into that of the folder with its runs.
+// runsSuffix is appended to --out to name the folder that holds the measured runs.
 const runsSuffix = ".runs"
 
-// runTarget measures a server, and fits a correction to that.
+// runTarget measures the server of --target, and fits a correction to the measurements.
 func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
@@ -64,7 +64,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	bar := newLiveProgress(cmd.ErrOrStderr(), false)
 	defer bar.stop()
 	opts.Live.Progress = func(now live.Progress) {
-		now.Calls++ // a full bar would end, and this one serves all loads
+		now.Calls++ // one bar serves all loads, and would vanish when full
 		bar.update(now)
 	}
 	opts.Say = func(line string) { printRemark(bar.writerAbove(cmd.ErrOrStderr()), line) }
@@ -85,7 +85,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	return err
 }
 
-// checkTarget rejects the inputs that a measurement cannot use, and gives --out its default.
+// checkTarget rejects the inputs that a measurement cannot use, gives --out its default, and normalizes the URL.
 func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, apiKey string) error {
 	for _, name := range []string{"pass-log", "requests", "rate", "shared-prefix"} {
 		if cmd.Flags().Changed(name) {
@@ -167,8 +167,7 @@ func (f *fitFlags) fitProbe(
 	next := "reprise recommend --fitted " + shell.Quote(f.outFile) +
 		" --input 2000 --output 200 --rate 20 " + example.SLOFlag
 	_, err = fmt.Fprintf(cmd.OutOrStdout(),
-		"\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n",
-		next)
+		"\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n", next)
 	return asRunFailure(err)
 }
 

@@ -41,11 +41,12 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 	return err
 }
 
-// letterWithValue matches a flag such as -kKEY, whose rest is no name of a flag and may be a secret.
+// letterWithValue matches an argument such as -kKEY. The text after the letter cannot be a flag's name, and may be a
+// secret.
 var letterWithValue = regexp.MustCompile(`^-[a-zA-Z].*[^a-z_-]...`)
 
-// unknownFlagError names our counterpart of another tool's flag, a flag with a similar name, or else what the command
-// takes.
+// unknownFlagError returns the error for an unknown flag. Its remedy names our counterpart of another tool's flag, a
+// flag with a similar name, or else what the command takes.
 func unknownFlagError(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error {
 	dashes := "--"
 	name := e.GetSpecifiedName()
@@ -93,7 +94,7 @@ func closestFlag(cmd *cobra.Command, name string) *pflag.Flag {
 		return flag
 	}
 
-	// The flag of another command is no misspelling, but may be the beginning of a name.
+	// A name that another command has is not misspelt, so it matches only the flags that begin with it.
 	isSpeltRight := commandsWithFlag(cmd.Root(), name) != nil
 	var flagNames []string
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -183,7 +184,8 @@ func invalidValueError(e *pflag.InvalidValueError) error {
 	return blameFlag(flag, e.Unwrap())
 }
 
-// blameFlag lets [usererr.This] stand for a flag in the error of its value. Other statements get the flag in front.
+// blameFlag attributes an error about a value to its flag. The flag replaces the placeholder [usererr.This], and is put
+// in front of a message that does not mention it.
 func blameFlag(flag string, err error) error {
 	message := usererr.Of(err).ForSetting(flag).Named(func(key string) usererr.Name {
 		return usererr.Name{Text: key, Setter: key + " "}

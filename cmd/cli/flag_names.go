@@ -53,7 +53,8 @@ func withFlagNames(flags *pflag.FlagSet, err error) error {
 			e.Value = flag.Value // as typed, not in ms
 		}
 
-		// The message is wrapped, so that it still finds its siblings by the key when Field has become a flag.
+		// Wrap the message before Field becomes a flag, so that sibling settings are still resolved relative to the
+		// key.
 		nameOf := func(mentioned string) usererr.Name { return nameByFlag(flags, mentioned) }
 		e.Wording = usererr.Of(invalid.PlaceFirst(e).Named(nameOf))
 		e.Field = flagAtFault
@@ -67,15 +68,14 @@ func nameByFlag(flags *pflag.FlagSet, key string) usererr.Name {
 		return usererr.Name{Text: "--column " + columnKind, Setter: "--column " + columnKind + "="}
 	}
 	if routerKey, ok := strings.CutPrefix(key, "router."); ok &&
-		routerKey != "mode" &&
-		flags.Lookup("router-set") != nil {
+		routerKey != "mode" && flags.Lookup("router-set") != nil {
 		return usererr.Name{Text: "--router-set " + routerKey, Setter: "--router-set " + routerKey + "="}
 	}
 	if strings.HasPrefix(key, "metrics.warm_up.") && flags.Changed("window-after") {
 		return usererr.Name{Text: "--window-after", Setter: "--set " + key + "="}
 	}
 
-	// --arrival and --trace are named after a section, but stand for only one of its keys.
+	// --arrival and --trace are named after a section, but set only one of its keys.
 	name := flagForKey(flags, key)
 	setsOtherKey := (name == "arrival" || name == "trace") && flagsByKey(flags)[key] == ""
 	if flags.Lookup(name) == nil || setsOtherKey {
@@ -86,7 +86,8 @@ func nameByFlag(flags *pflag.FlagSet, key string) usererr.Name {
 	return usererr.Name{Text: flag, Setter: flag + " ", Unit: tunable.TimeUnit(flag)}
 }
 
-// flagForKey finds a setting's flag in the tables, or by its last path element or its section.
+// flagForKey returns the name of a setting's flag, without dashes. It tries [flagsByKey], [extraFlagsByKey], the key's
+// last element and the key's section. If there is no such flag, it returns the key.
 func flagForKey(flags *pflag.FlagSet, key string) string {
 	if flag, ok := flagsByKey(flags)[key]; ok {
 		return strings.TrimPrefix(flag, "--")

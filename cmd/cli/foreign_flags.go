@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/synonyms"
 )
 
-// foreignFlags holds the flags of other tools for which the help of a synonym would not say enough.
-// The first row whose flag a command has applies.
+// foreignFlags holds remedies for the flags of other tools, where the help of our equivalent flag would not say enough.
+// A row applies if theirs lists the unknown flag and the command has the flag in ours. The first such row is used.
 var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{"cv", "burstiness vllm-burstiness arrival-smoothness",
 		"Give its value to arrival.smoothness, as in --arrival gamma --set arrival.smoothness=0.5"},
@@ -53,7 +53,7 @@ var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{"decodes", "output output-len output-tokens osl", "Remove it: the times are those of one forward pass."},
 }
 
-// commandRemedies is [foreignFlags] for single commands, and precedes it.
+// commandRemedies is like [foreignFlags], but each row applies to one command. It is searched first.
 var commandRemedies = []struct{ command, theirs, remedy string }{
 	{"fleet", "min max min-replicas max-replicas min-instances max-instances",
 		"Use --instances MIN..MAX, such as --instances 1..8."},
@@ -64,7 +64,7 @@ var commandRemedies = []struct{ command, theirs, remedy string }{
 	{"trace scale", "factor scale times multiplier", "Write the factor before the file: reprise trace scale N FILE"},
 }
 
-// foreignKeys holds the assignments for those tools' flags for which Reprise has only keys.
+// foreignKeys holds the --set assignments that replace other tools' flags for which Reprise has a key but no flag.
 var foreignKeys = []struct{ assignment, theirs string }{
 	{"cluster.prefill.num_instances=N", "num-prefill-workers prefill-replicas prefill-instances"},
 	{"cluster.decode.num_instances=N", "num-decode-workers decode-replicas decode-instances"},
@@ -87,7 +87,8 @@ var foreignKeys = []struct{ assignment, theirs string }{
 	{lengthSpreadHint, "osl-stddev output-tokens-stddev prompt-output-tokens-stddev"},
 }
 
-// routerEstimateHint stands for the flags --aic-*, which configure only the KV router's estimate of prefill times.
+// routerEstimateHint is the assignment to suggest for the flags --aic-*, which configure only the KV router's estimate
+// of prefill times.
 const routerEstimateHint = "cluster.router.prefill_load_model=latency for the KV router's estimate; --gpu, --model, --engine and --tp describe the workers"
 
 const lengthSpreadHint = "trace.spread=CV, where CV is the lengths' standard deviation divided by their mean"
@@ -101,7 +102,7 @@ var argumentFlags = synonyms.Table{
 	{Ours: "WORD", Theirs: "filter search name family model"},
 }
 
-// foreignFlagRemedy says how a command takes what the flag of another tool or command gives, or returns "".
+// foreignFlagRemedy says what to use in cmd instead of a flag of another tool or command, or returns "".
 func foreignFlagRemedy(cmd *cobra.Command, name string) (remedy string) {
 	flags := cmd.Flags()
 	for _, row := range commandRemedies {
@@ -131,7 +132,7 @@ func foreignFlagRemedy(cmd *cobra.Command, name string) (remedy string) {
 	return keyRemedy(cmd, name)
 }
 
-// keyRemedy says where a command takes the configuration key that a flag stands for, or returns "".
+// keyRemedy says how to set the configuration key that corresponds to an unknown flag, or returns "".
 func keyRemedy(cmd *cobra.Command, name string) string {
 	key := keyOfFlag(name, systemFlags, modelFlags, latencyFlags)
 	if key != "" && cmd.Name() == "init" {
@@ -158,7 +159,7 @@ func keyRemedy(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// keyOfFlag returns the key of the listed flag that has a name or is its synonym, or "".
+// keyOfFlag returns the key of the first flag in lists that has the given name or a synonym of it, or "".
 func keyOfFlag(name string, lists ...[]keyFlag) string {
 	names := append(synonyms.Flags.Of(name), name)
 	for _, flag := range slices.Concat(lists...) {

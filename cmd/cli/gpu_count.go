@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// takeGPUCount removes the counts from the GPUs of recommend, and makes them its --max-gpus. It returns that
-// limit, or 0 if neither flag gives one.
+// takeGPUCount strips counts, such as the 8x of 8xH200, from gpus in place. Unless --max-gpus is given, it stores the
+// count in *maxGPUsFlag. It returns the resulting limit, or 0 if neither --gpu nor --max-gpus gives one.
 func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCount int, err error) {
 	for i, text := range gpus {
 		name, count := deploy.CutGPUCount(text)
@@ -34,11 +34,8 @@ func takeGPUCount(flags *pflag.FlagSet, gpus []string, maxGPUsFlag *int) (gpuCou
 		*maxGPUsFlag = cmp.Or(gpuCount, *maxGPUsFlag)
 		return gpuCount, nil
 	case gpuCount > 0 && *maxGPUsFlag > gpuCount:
-		return 0, usererr.Invalid(
-			"--max-gpus",
-			*maxGPUsFlag,
-			fmt.Sprintf("at most the %s of --gpu", human.Plural(gpuCount, "GPU")),
-		)
+		return 0, usererr.Invalid("--max-gpus", *maxGPUsFlag,
+			fmt.Sprintf("at most the %s of --gpu", human.Plural(gpuCount, "GPU")))
 	}
 	return *maxGPUsFlag, nil
 }

@@ -46,8 +46,8 @@ var mainFlags = map[string][]string{
 // groupAnnotation holds the group of a flag. It stays with a flag that another command takes over.
 const groupAnnotation = "group"
 
-// beginGroup puts the flags that cmd gains until end is called into a group, except those that have
-// one by then. A function that defines flags begins with
+// beginGroup puts the flags that are added to cmd before end is called into a group of the help. A flag that already
+// has a group keeps it. A function that defines flags begins with
 //
 //	defer beginGroup(cmd, loadGroup)()
 func beginGroup(cmd *cobra.Command, heading string) (end func()) {
@@ -99,8 +99,8 @@ func groupedFlags(cmd *cobra.Command) string {
 	return strings.TrimSpace(strings.Join(sections, "\n"))
 }
 
-// useGroupedHelp makes the help of all commands list flags by group. It uses no template of cobra's, with
-// which the linker would keep every exported method of the program: 6 MB of the binary and of its memory.
+// useGroupedHelp makes the help of all commands list flags by group. It avoids cobra's templates, which would make the
+// linker keep every exported method of the program, and so add 6 MB to the binary and to its memory.
 func useGroupedHelp(root *cobra.Command) {
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
 		_, err := fmt.Fprintln(cmd.OutOrStderr(), strings.Join(usageSections(cmd), "\n\n"))

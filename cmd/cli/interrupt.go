@@ -26,16 +26,16 @@ func onInterrupt(parent context.Context, a *aborter) (ctx context.Context, stop 
 	return onSignals(parent, a, a.exitNow)
 }
 
-// abortUntilWriting exits on the first stop signal while there is nothing to clean up. Once beginWriting has been
-// called, a signal cancels the context that it returned instead. stop removes the handler.
+// abortUntilWriting makes a stop signal exit the process while there is nothing to clean up. After a call of
+// beginWriting, a signal only cancels the context that beginWriting returns. stop removes the handler.
 func abortUntilWriting(parent context.Context) (beginWriting func() context.Context, stop func()) {
 	var a aborter
 	ctx, stop := onSignals(parent, &a, func() {})
 	return func() context.Context { a.isRunning.Store(true); return ctx }, stop
 }
 
-// onSignals returns a context that the first stop signal cancels. That signal aborts if a's run has
-// not started. A later signal calls second.
+// onSignals returns a context that the first stop signal cancels. If the aborter's run has not started, that signal
+// exits the process instead. The second signal calls onSecond.
 func onSignals(parent context.Context, a *aborter, onSecond func()) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(parent)
 	signals := make(chan os.Signal, 2)
@@ -61,7 +61,8 @@ func onSignals(parent context.Context, a *aborter, onSecond func()) (ctx context
 // program and a wrapper (timeout, uv run, npm), which forwards it.
 const signalDebounce = 200 * time.Millisecond
 
-// watchSignals calls first on the first signal and second on the next.
+// watchSignals calls onFirst at the first signal, and onSecond at the next one that comes at least [signalDebounce]
+// later. It returns early if done is closed.
 func watchSignals(signals <-chan os.Signal, done <-chan struct{}, onFirst, onSecond func()) {
 	var last time.Time
 	for _, handle := range []func(){onFirst, onSecond} {
@@ -80,8 +81,8 @@ func watchSignals(signals <-chan os.Signal, done <-chan struct{}, onFirst, onSec
 
 // aborter deletes a run's files and exits the process.
 type aborter struct {
-	runningMessage   string // message about the files left behind, if any
-	preparingMessage string // message about the files of an earlier command, while the run has not started
+	runningMessage   string // printed on an abort during the run; names any files left behind
+	preparingMessage string // printed on an abort before the run; names earlier files
 	cleanup          atomic.Pointer[func() error]
 	isRunning        atomic.Bool // the run has started and can stop gracefully
 }

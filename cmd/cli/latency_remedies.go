@@ -24,7 +24,7 @@ var layoutFlagsByKey = map[string]string{
 	tunable.MaxNumSeqs:           "--max-num-seqs",
 }
 
-// withRemedies adds flags with which the server starts to an error that depends on the layout.
+// withRemedies extends an error that depends on the layout, by suggesting flags with which the server would start.
 func (f *latencyShowFlags) withRemedies(err error) error {
 	if !deploy.DependsOnLayout(err) {
 		return err
@@ -61,17 +61,18 @@ func (f *latencyShowFlags) retry(valuesByKey map[string]any) ([]deploy.RetriedPo
 	return []deploy.RetriedPool{{Deployment: &d, KeyOf: func(key string) string { return key }}}, err
 }
 
-// setIfGiven sets a field unless the value is nil.
+// setIfGiven sets *field if value holds a T, which nil does not.
 func setIfGiven[T any](field *T, value any) {
 	if typed, ok := value.(T); ok {
 		*field = typed
 	}
 }
 
-// explainShortage describes a lack of memory with its remedies, and adds those to the finding that reports it.
+// explainShortage describes a lack of memory with its remedies, and appends the remedies to the matching finding in
+// startUp.
 func (f *latencyShowFlags) explainShortage(d *deploy.Deployment, startUp metrics.Findings) string {
 	message := usererr.Of(f.withRemedies(d.Shortage))
-	for i, refusal := range d.Refusals() { // the findings begin with them
+	for i, refusal := range d.Refusals() { // startUp begins with one finding for each
 		if refusal.Kind == deploy.NoMemory {
 			startUp[i].Text += " " + strings.Join(message.Remedies(), " ")
 		}

@@ -131,7 +131,7 @@ type latencyReport struct {
 	blockSize int
 }
 
-// defaultPasses lists the passes shown by default.
+// defaultPasses is used if none of --prefill, --decodes and --rank is given.
 var defaultPasses = struct{ prompts, decodes []string }{
 	[]string{"2048@0"},
 	[]string{"1@2048", "32@2048", "256@2048"},
@@ -207,11 +207,8 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	// The range to expect on real servers is given for the longest context of any pass.
 	var longestContext int64
 	for _, p := range passes {
-		longestContext = max(
-			longestContext,
-			p.sums.DecodeLongest,
-			(p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs),
-		)
+		longestContext = max(longestContext, p.sums.DecodeLongest,
+			(p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
 	}
 	report.Expected = model.Expect(longestContext, 0, 0)
 
@@ -241,8 +238,8 @@ func (f *latencyShowFlags) run(cmd *cobra.Command) error {
 	return asRunFailure(f.print(w, &report))
 }
 
-// explainError names the flags that caused an error. If those are the GPU or the model, the error also carries the
-// model's size.
+// explainError rewrites an error to name flags. An error about the GPU or the model also carries the model's size, and
+// one that depends on the layout gets remedies.
 func (f *latencyShowFlags) explainError(cmd *cobra.Command, err error) error {
 	named := withFlagNames(cmd.Flags(), err)
 	if !slices.ContainsFunc(setting.All(err), func(e *setting.Error) bool {
@@ -296,8 +293,8 @@ func (f *latencyShowFlags) predictPasses(model *roofline.Model) ([]predictedPass
 	return passes, nil
 }
 
-// resolve returns the deployment of the flags, with the server's defaults for unset ones. Its model
-// need not fit.
+// resolve returns the deployment that the flags describe, with the server's defaults for unset flags. The model need
+// not fit in memory.
 func (f *latencyShowFlags) resolve(loader *predict.Loader) (deploy.Deployment, error) {
 	engineCfg := engine.Defaults()
 	engineCfg.TensorParallelSize = f.deployment.TensorParallel
@@ -369,8 +366,7 @@ func (f *latencyShowFlags) print(out io.Writer, report *latencyReport) error {
 	if report.Problem == "" {
 		lines = append(lines, "memory: "+predict.Explain(report.Memory, report.blockSize))
 	}
-	_, err := fmt.Fprintln(w,
-		strings.Join(append(lines, report.Findings.Closing(width, "--json")...), "\n"))
+	_, err := fmt.Fprintln(w, strings.Join(append(lines, report.Findings.Closing(width, "--json")...), "\n"))
 	return err
 }
 
@@ -398,8 +394,7 @@ func printPasses(w io.Writer, passes []predictedPass) error {
 			ofPeak = fmt.Sprintf("%.0f %%", 100*l.LimitMs/l.Ms)
 		}
 		t.Addf("%s\t%.3f\t%.1f %%\t%.4g\t%.4g\t%s\t%s",
-			l.Name, l.Ms, 100*l.Ms/pass.Ms, l.FLOPs/1e9,
-			(l.Bytes+l.Message)/1e9, ofPeak, source)
+			l.Name, l.Ms, 100*l.Ms/pass.Ms, l.FLOPs/1e9, (l.Bytes+l.Message)/1e9, ofPeak, source)
 	}
 	return t.Write(w)
 }

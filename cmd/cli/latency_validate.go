@@ -105,12 +105,8 @@ func (f *latencyValidateFlags) validateServing(cmd *cobra.Command) error {
 	}
 
 	if f.listEach {
-		return computeAndPrint(
-			cmd.OutOrStdout(),
-			f.json,
-			func() ([]comparedValue, error) { return comparedValues(outcomes), nil },
-			printCompared,
-		)
+		return computeAndPrint(cmd.OutOrStdout(), f.json,
+			func() ([]comparedValue, error) { return comparedValues(outcomes), nil }, printCompared)
 	}
 	report := accuracy.Summarize(outcomes)
 	if f.json {
@@ -157,8 +153,7 @@ func (f *latencyValidateFlags) print(w io.Writer, report *accuracy.Report) error
 		}
 		e := &g.Errors
 		table.Addf("%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s%s",
-			e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind,
-			g.Trust, g.Metric, g.Source, suffix)
+			e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind, g.Trust, g.Metric, g.Source, suffix)
 	}
 
 	for i := range report.Totals {
@@ -199,7 +194,7 @@ func comparedValues(outcomes []accuracy.Outcome) []comparedValue {
 	list := make([]comparedValue, len(outcomes))
 	for i := range outcomes {
 		o := &outcomes[i]
-		settings, _ := o.Case.Settings() // an error is the reason in LeftOut
+		settings, _ := o.Case.Settings() // LeftOut already reports an error
 		list[i] = comparedValue{
 			o.Value.ID,
 			o.Case.Line,

@@ -64,7 +64,6 @@ func printTableErrors(w io.Writer, list []tableErrors) error {
 	return t.Write(w)
 }
 
-// recordedMetric pairs a measured metric with its prediction.
 type recordedMetric struct {
 	Folder      string  `json:"folder"`
 	Metric      string  `json:"metric"`
@@ -73,7 +72,6 @@ type recordedMetric struct {
 	Error       float64 `json:"error"` // %
 }
 
-// simulateRecorded simulates each --recorded run.
 func (f *latencyValidateFlags) simulateRecorded() ([]recordedMetric, error) {
 	var list []recordedMetric
 	for _, folder := range f.recordedDirs {
@@ -83,9 +81,7 @@ func (f *latencyValidateFlags) simulateRecorded() ([]recordedMetric, error) {
 		}
 		for i := range outcomes {
 			o := &outcomes[i]
-			list = append(list,
-				recordedMetric{folder, o.Value.Name(), o.Value.Value, o.Predicted, 100 * o.Error()},
-			)
+			list = append(list, recordedMetric{folder, o.Value.Name(), o.Value.Value, o.Predicted, 100 * o.Error()})
 		}
 	}
 	return list, nil
@@ -99,7 +95,7 @@ func printRecorded(w io.Writer, list []recordedMetric) error {
 	return t.Write(w)
 }
 
-// computeAndPrint prints the result of get as JSON or text.
+// computeAndPrint counts an error from get as bad input, and an error in printing as a failure of the run.
 func computeAndPrint[T any](w io.Writer, asJSON bool, get func() (T, error), asText func(io.Writer, T) error) error {
 	result, err := get()
 	if err != nil {

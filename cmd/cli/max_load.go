@@ -55,7 +55,8 @@ func sweepForMax(key string) string {
 	return `"reprise sweep --` + loadtest.Flag(key) + ` max"`
 }
 
-// offerOtherSearch lets a search for the most users offer searches in place of fixed loads, if the trace has no users.
+// offerOtherSearch rewords the error of --users max on a trace without users, so that it suggests other searches rather
+// than fixed loads.
 func offerOtherSearch(err error, searchedKey string) error {
 	if searchedKey != sweep.Users || soleProblem(err).Advice.Key != sweep.Scale {
 		return err
@@ -64,7 +65,7 @@ func offerOtherSearch(err error, searchedKey string) error {
 		"or with --concurrency max for the most requests at a time.")
 }
 
-// gridWithMax returns the axes of a sweep, in which --rate max stands for --vary rate=max.
+// gridWithMax returns the axes of a sweep, in which --rate max is short for --vary rate=max.
 func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 	grid, err := f.parseGrid(cmd)
 	if err != nil {
@@ -75,7 +76,8 @@ func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 		return grid, err
 	}
 
-	// The flag replaces a configuration's load as a number would, but the axis sets its key.
+	// Clear the configuration's load, as a number in the flag would. The axis sets the value, so the flag counts as
+	// unset.
 	f.maxLoadResets = loadResets(cmd.Flags())
 	flag.Changed = false
 	axis, err := keys.ParseAxis("--"+flag.Name+" "+sweep.Max, key+"="+sweep.Max)
@@ -98,8 +100,7 @@ func (f *sweepFlags) explainEmptyGrid(cmd *cobra.Command, args []string) error {
 	// A list in another flag was meant as an axis.
 	assignments := slices.Clone(flagValuesOrArgs(cmd, "set"))
 	for _, k := range f.keyFlags.shortFlags {
-		assignments = append(assignments,
-			k.name+"="+cmd.Flags().Lookup(k.name).Value.String())
+		assignments = append(assignments, k.name+"="+cmd.Flags().Lookup(k.name).Value.String())
 	}
 	var axes []string
 	for _, assignment := range assignments {
@@ -119,7 +120,7 @@ func (f *sweepFlags) explainEmptyGrid(cmd *cobra.Command, args []string) error {
 	return &emptyGridError{loadFlag: "--" + loadtest.Flag(loadKeyOf(&base.Written().Arrival))}
 }
 
-// loadKeyOf returns the key that sets the load of some arrivals, or the rate if none does.
+// loadKeyOf returns the key that sets the load in the arrival settings. The default is the rate.
 func loadKeyOf(a *workload.Settings) string {
 	switch {
 	case a.Users != nil:

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// The collector keeps the heap below heapFraction of the available memory, and live data may take liveDataFraction of
-// it.
+// Fractions of the available memory. The garbage collector aims to keep the heap below heapFraction, and the process
+// exits if live data exceeds liveDataFraction.
 const (
 	heapFraction     = 0.85
 	liveDataFraction = 0.75

@@ -28,7 +28,7 @@ import (
 // fileKind is a kind of input, with the name of the flag that takes it.
 type fileKind struct{ noun, flag string }
 
-// configFlag takes a configuration in the commands that take none as an argument.
+// configFlag names the flag for a configuration file, in the commands that do not take one as an argument.
 const configFlag = "config"
 
 var (
@@ -50,7 +50,7 @@ func headOfFile(path string) []byte {
 
 func holdsBenchmark(path string) bool { return benchmarkMarker.Match(headOfFile(path)) }
 
-// kindOfFile recognises the inputs that are no traces.
+// kindOfFile recognises input files other than traces, by their extension and their first bytes.
 func kindOfFile(path string) (kind fileKind, isKnown bool) {
 	head := headOfFile(path)
 	var fields map[string]any
@@ -103,7 +103,7 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 		"", "trace", "deployment", "server-command", "model", "fitted", "data", "spec", configFlag,
 	} {
 		for _, path := range flagValuesOrArgs(cmd, flag) {
-			if flag != "server-command" && !mayHaveCaused(err, path) { // no error quotes a command
+			if flag != "server-command" && !mayHaveCaused(err, path) { // errors never quote a server command
 				continue
 			}
 
@@ -123,8 +123,8 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// mayHaveCaused reports whether an input may have caused an error. A folder has, if the error names a file in it.
-// A file may have, unless the error is only about some setting other than the model.
+// mayHaveCaused reports whether the input at path may have caused an error. For a folder, the error must name a file
+// inside it. For a file, the error must name the file, have no problems (see [problemsOf]), or be only about the model.
 func mayHaveCaused(err error, path string) bool {
 	if info, statErr := os.Stat(path); statErr == nil && info.IsDir() {
 		return strings.Contains(err.Error(), filepath.Clean(path)+string(filepath.Separator))
@@ -173,7 +173,7 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 		rightFlag = ""
 	}
 	isInPlace := flag == rightFlag && (flag != "" || takesSetup)
-	mayBeSpec := flag == "spec" && hasOnlyKeys(headOfFile(path), keys.Walk(synth.Defaults())) // some keys are of both kinds
+	mayBeSpec := flag == "spec" && hasOnlyKeys(headOfFile(path), keys.Walk(synth.Defaults())) // both kinds share some keys
 	if !isKnown || isInPlace || mayBeSpec {
 		return nil
 	}
@@ -213,7 +213,8 @@ func readsRuns(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"compare", "explain", "report", "ui"}, commandName(cmd))
 }
 
-// suggestSimulating adds the steps from the inputs of a simulation to a command that reads runs.
+// suggestSimulating adds remedies for a command that reads runs: simulate the inputs first, and then pass the run's
+// folder.
 func suggestSimulating(cmd *cobra.Command, message *usererr.Error, leadIn, inputs string) *usererr.Error {
 	message = message.Remedy("%s: reprise simulate %s --out DIR", leadIn, inputs)
 	if commandName(cmd) == "compare" {
@@ -241,7 +242,7 @@ func benchmarkRemedy(path string) string {
 		shell.Quote(path) + exampleHardware
 }
 
-// misplacedMeasurement is [misplacedInput] for a log or a benchmark's result in the place of settings.
+// misplacedMeasurement is like [misplacedInput], for a log or a benchmark's result that is given where settings belong.
 func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error {
 	place := "--" + flag
 	if flag == "" {
@@ -272,7 +273,8 @@ func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error 
 	return nil
 }
 
-// explainForcedFormat says what --format does, if a trace fails under it from its first line on.
+// explainForcedFormat adds a remedy that says what --format does, if that flag is given and the trace fails on its
+// first line.
 func explainForcedFormat(cmd *cobra.Command, err error) error {
 	parseErr, _ := errors.AsType[*trace.Fault](err)
 	if traceErr, ok := errors.AsType[*trace.Refusal](err); ok && len(traceErr.Faults) > 0 {

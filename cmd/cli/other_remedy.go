@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// otherRemedyError is an error whose first problem has a usual remedy that does not suit the command line.
-// Programs still see the key and the flag of its cause.
+// otherRemedyError replaces the message of an error's first problem, where the usual remedy does not suit the command
+// line. The JSON output still has the key and the flag of the cause.
 type otherRemedyError struct {
 	cause   error
 	message *usererr.Error
@@ -19,13 +19,13 @@ func (e *otherRemedyError) Unwrap() error { return e.cause }
 // Message returns the error as a statement and its remedy.
 func (e *otherRemedyError) Message() *usererr.Error { return e.message }
 
-// withRemedy replaces the remedies of an error. If one of them was advice, so is the new one.
+// withRemedy replaces the remedies of an error. If the error had advice (see [usererr.Error.Advise]), the new remedy is
+// marked as advice too.
 func withRemedy(err error, format string, args ...any) error {
-	return withMessage(err,
-		usererr.New("%s", usererr.Of(err).Statement()).Remedy(format, args...))
+	return withMessage(err, usererr.New("%s", usererr.Of(err).Statement()).Remedy(format, args...))
 }
 
-// withMessage is [withRemedy] for the statement too.
+// withMessage is like [withRemedy], but also replaces the statement.
 func withMessage(err error, replacement *usererr.Error) error {
 	original := usererr.Of(err)
 	message := usererr.New("%s", replacement.Statement()).OfFlag(original.Flag())

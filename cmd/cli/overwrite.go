@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// The rule for replacing files is the same in every command. Unasked, a command replaces only an earlier
+// The rule for replacing files is the same in every command. By default, a command replaces only an earlier
 // output of its own kind. --overwrite lets it replace other files, but never one that the command reads.
 // Only a trace and a deployment's single file may be edited in place.
 

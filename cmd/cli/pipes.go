@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// remarkOnPipes warns that the setup in the folder dir names an input that cannot be read a second time.
+// remarkOnPipes warns if --model or --fitted was a pipe, because the configuration saved in dir then names an input
+// that cannot be read again.
 func remarkOnPipes(cmd *cobra.Command, dir string) {
 	for _, name := range []string{"model", "fitted"} {
 		flag := cmd.Flags().Lookup(name)

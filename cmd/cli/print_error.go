@@ -27,7 +27,8 @@ func printError(w io.Writer, err error) {
 // messageOf returns the text of an error as users and programs get it.
 func messageOf(err error) string { return publicText(err.Error(), err) }
 
-// publicText hides the secrets in a part of an error's text, and rewords what the operating system has contributed.
+// publicText hides the secrets in text, which is all or part of the message of err, and rewords the operating system's
+// errors in it.
 func publicText(text string, err error) string { return human.HideKeys(rewordSystemErrors(text, err)) }
 
 // layOutError puts the prefix before each statement, which is a line without indentation. A width of 0 is no limit.
@@ -51,8 +52,8 @@ func layOutError(message string, width int) string {
 	return strings.Join(lines, "\n")
 }
 
-// mayBePasted reports whether a line may hold a command, or flags to add. Such a line is left to the terminal, whose
-// own breaks are not copied. A remedy that ends in a command has no full stop.
+// mayBePasted reports whether a line may hold a command or flags that the user will copy. The terminal should wrap such
+// a line, because its line breaks are not copied. A remedy that ends in a command has no full stop.
 func mayBePasted(text string, isStatement bool) bool {
 	if strings.Contains(text, "reprise ") {
 		return true

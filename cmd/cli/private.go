@@ -14,7 +14,7 @@ import (
 // Files made from a private file are private too. The rule is applied through the umask,
 // so it holds for every writer, and for temporary files from their first byte.
 
-// inheritFromArguments applies the rule to the inputs on a command line.
+// inheritFromArguments applies [inheritPermissions] to the inputs on a command line.
 func inheritFromArguments(cmd *cobra.Command, args []string) {
 	traces, _ := cmd.Flags().GetStringArray("trace") // most commands have no such flag
 	inheritPermissions(slices.Concat(args, traces)...)

@@ -50,8 +50,8 @@ func (p *progressBar) updateTrials(done, total int) {
 		return
 	}
 	if p.bar == nil && total == 0 {
-		p.bar = p.container.AddSpinner(
-			0, mpb.BarWidth(2), mpb.PrependDecorators(decor.CurrentNoUnit("searching: %d trials ")))
+		p.bar = p.container.AddSpinner(0, mpb.BarWidth(2),
+			mpb.PrependDecorators(decor.CurrentNoUnit("searching: %d trials ")))
 	} else if p.bar == nil {
 		p.bar = p.container.AddBar(int64(total), mpb.BarRemoveOnComplete(),
 			mpb.PrependDecorators(decor.Name("simulating ")),
@@ -80,8 +80,8 @@ func (p *progressBar) stop() {
 	p.container = nil
 }
 
-// newTrialLogger returns a function that reports the progress of a search to a log or a pipe. It writes a line when a
-// trial ends after initialDelay, and then every few seconds.
+// newTrialLogger returns a function that reports the progress of a search to a log or a pipe, and is called after each
+// trial. It is silent for initialDelay, and then writes at most one line every 10 seconds.
 func newTrialLogger(w io.Writer, initialDelay time.Duration) func(done int) {
 	const interval = 10 * time.Second
 	next := time.Now().Add(initialDelay)
@@ -93,8 +93,8 @@ func newTrialLogger(w io.Writer, initialDelay time.Duration) func(done int) {
 	}
 }
 
-// logPrometheusProgress makes the reading of a period write a line after each day of it, and after some seconds of
-// silence.
+// logPrometheusProgress sets the callback that reports progress while traffic is read from Prometheus. It prints a line
+// after each day of data or after 5 seconds without a line, unless --quiet or --progress is given.
 func logPrometheusProgress(cmd *cobra.Command) {
 	const maxSilence = 5 * time.Second
 	quiet, _ := cmd.Flags().GetBool("quiet") // not every command has the flag

@@ -16,13 +16,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// deploymentOutput is the file of --deployment-out. A hidden file beside it holds the checksum of the text that
-// a search may replace unasked: its own earlier output, or the text that --overwrite has given to a search
-// that was then stopped.
+// deploymentOutput is the file of --deployment-out. A hidden file beside it holds a checksum, and a search may replace
+// contents with that checksum without --overwrite. These are either the output of an earlier search, or contents that
+// an interrupted search was allowed to overwrite.
 type deploymentOutput struct {
 	path         string
-	inPlace      bool        // it is the one file of --deployment
-	initialStamp input.Stamp // its state before the deployment was read
+	inPlace      bool        // path is also the only file of --deployment
+	initialStamp input.Stamp // the file's state before the deployment was read
 }
 
 func (o *deploymentOutput) checksumPath() string {
@@ -31,12 +31,12 @@ func (o *deploymentOutput) checksumPath() string {
 
 // checksum returns the line that sha256sum prints for the file as it is now.
 func (o *deploymentOutput) checksum() []byte {
-	text, _ := os.ReadFile(o.path) // a file that cannot be read has the checksum of no output
+	text, _ := os.ReadFile(o.path) // an unreadable file counts as empty
 	return []byte(sweep.ChecksumLine(filepath.Base(o.path), text))
 }
 
 func (o *deploymentOutput) matchesChecksum() bool {
-	stored, _ := os.ReadFile(o.checksumPath()) // without it, the file is the user's
+	stored, _ := os.ReadFile(o.checksumPath()) // without a checksum, the file is the user's
 	return bytes.Equal(stored, o.checksum())
 }
 
@@ -46,7 +46,8 @@ func (o *deploymentOutput) add(cmd *cobra.Command) {
 		"write the file of --deployment, with the best fleet's values, to `FILE`")
 }
 
-// validate rejects a path that cannot or must not be written, before the search begins.
+// validate rejects a path that cannot or must not be written, before the search begins. It also sets initialStamp and
+// inPlace.
 func (o *deploymentOutput) validate(cmd *cobra.Command, f *runFlags) error {
 	if !cmd.Flags().Changed("deployment-out") {
 		return nil
@@ -82,8 +83,8 @@ func (o *deploymentOutput) validate(cmd *cobra.Command, f *runFlags) error {
 	return nil
 }
 
-// claim rejects a file that the search has read, unless it is edited in place. Otherwise it notes that an
-// existing file may be replaced, so that a stopped search can go on without --overwrite.
+// claim rejects an output file that is an input of the search, except a deployment that is edited in place. With --out,
+// it stores the checksum of an existing file, so that an interrupted search can resume without --overwrite.
 func (o *deploymentOutput) claim(cmd *cobra.Command, traces []string) error {
 	if o.path == "" || !pathExists(o.path) {
 		return nil
@@ -104,13 +105,13 @@ func (o *deploymentOutput) claim(cmd *cobra.Command, traces []string) error {
 	return atomicfile.WriteFile(o.checksumPath(), o.checksum())
 }
 
-// isWithin reports whether a path is a folder or lies below it. Neither need exist.
+// isWithin reports whether path equals folder or lies below it. Neither need exist.
 func isWithin(path, folder string) bool {
 	relative, err := filepath.Rel(resolvePath(folder), resolvePath(path))
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// resolvePath returns an absolute path without the links in its existing part.
+// resolvePath makes a path absolute, and resolves the symbolic links in the part of it that exists.
 func resolvePath(path string) string {
 	path, _ = filepath.Abs(path) // without a working directory, nothing can be written either
 	if target, err := filepath.EvalSymlinks(path); err == nil {
@@ -122,7 +123,7 @@ func resolvePath(path string) string {
 	return path
 }
 
-// write saves the edited text so that only its owner can read it, and records that in the answer.
+// write saves the edited deployment, readable only by its owner, and records its path in the answer.
 func (o *deploymentOutput) write(answer *recommend.Answer) error {
 	if o.path == "" || answer.Best == nil {
 		return nil
@@ -150,7 +151,7 @@ func (o *deploymentOutput) write(answer *recommend.Answer) error {
 
 	answer.Deployment.Written = o.path
 
-	// A file that was edited in place is the user's again, so no later search may replace it unasked.
+	// A file that was edited in place is the user's again, so a later search needs --overwrite to replace it.
 	if o.inPlace {
 		_ = os.Remove(o.checksumPath()) // it need not exist
 		return nil

@@ -42,7 +42,8 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 		return err
 	}
 
-	// A server's command gives its model only to a configuration with a GPU. Files may be pipes, and are not read again.
+	// The model in --server-command is read only if a GPU is set, so load the configuration again with one. This is
+	// skipped if files are given, because they may be pipes.
 	if f.keyFlags.serverCommand != "" &&
 		len(args) == 0 &&
 		question.Base.Written().Latency.GPU == "" &&
@@ -64,8 +65,8 @@ func (f *recommendFlags) readBase(cmd *cobra.Command, args []string) (err error)
 	return nil
 }
 
-// withRequestedGPUs adds all GPUs in the flags to a [footprint.Refusal], since a configuration has only one type and no
-// count.
+// withRequestedGPUs adds the types and the count of GPUs from the flags to a [footprint.Refusal], since a configuration
+// has only one type and no count.
 func (f *recommendFlags) withRequestedGPUs(err error) error {
 	if footprintErr, ok := errors.AsType[*footprint.Refusal](err); ok && f.question.GPUs != nil {
 		footprintErr.GPUs = f.question.GPUs
@@ -110,8 +111,7 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 	} else {
 		_, err = fmt.Fprintln(out,
 			strings.Join(mingpus.Lines(result, cmp.Or(screen.Width(out), screen.DefaultWidth)), "\n"))
-		remarkOnFindings(cmd,
-			slices.Concat(result.Findings.Of(metrics.Void), result.Findings.Of(metrics.Caution)))
+		remarkOnFindings(cmd, slices.Concat(result.Findings.Of(metrics.Void), result.Findings.Of(metrics.Caution)))
 	}
 
 	if err == nil && !mingpus.Fits(result) {

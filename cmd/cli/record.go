@@ -168,7 +168,8 @@ func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
 	return opts, nil
 }
 
-// addSources adds the server and the tokenizer to opts, if they are given, and validates it.
+// addSources adds the sources of token ids to opts: the server and the tokenizer, each if it is given. With a server,
+// it also validates opts.
 func (f *recordFlags) addSources(opts *record.Options) (err error) {
 	if f.tokenizer != "" {
 		opts.Tokenizer, err = tokenize.Open(f.tokenizer)

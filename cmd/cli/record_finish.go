@@ -193,7 +193,8 @@ func (f *recordFlags) output(abort *aborter) record.Output {
 	}
 }
 
-// startProgressLines prints a line of progress now and then, until stop is called.
+// startProgressLines prints the result of line every [progressInterval] until stop is called. With --quiet it prints
+// nothing.
 func (f *recordFlags) startProgressLines(w io.Writer, line func() string) (stop func()) {
 	if f.quiet {
 		return func() {}
@@ -213,7 +214,8 @@ func (f *recordFlags) startProgressLines(w io.Writer, line func() string) (stop 
 	return func() { done <- struct{}{} }
 }
 
-// verdictError returns an error if part of a recording is lost, or if it could not replace --out.
+// verdictError returns an error if part of a recording is lost, or if the recording did not replace --out. It also says
+// how to get missing token ids: in the error about a loss, or else on stderr.
 func (f *recordFlags) verdictError(stderr io.Writer, journal string, r *record.Result) error {
 	loss := usererr.New("part of the recording is lost")
 	if r.Waiting > 0 {
@@ -243,7 +245,7 @@ func (f *recordFlags) checkReplaced(r *record.Result) error {
 	return notReplacedError(f.outFile, r.Path, "is incomplete")
 }
 
-// printResult summarizes a recording. What it lacks is printed even with --quiet.
+// printResult summarizes a recording. With --quiet, it does so only if the recording is incomplete.
 func (f *recordFlags) printResult(w io.Writer, result *record.Result) {
 	if f.quiet && len(result.Incomplete) == 0 {
 		return

@@ -59,7 +59,8 @@ func topicWords(text string) []string {
 // helpDetails matches the examples and remarks that end a flag's help.
 var helpDetails = regexp.MustCompile(`(;|such as).*`)
 
-// relatedness counts the words of a name that a flag shares. Those in its name or its synonyms count twice.
+// relatedness scores how well a flag matches an unknown name. Each word of the name gives 2 points if it is in the
+// flag's name or is a synonym of the flag, or else 1 point if it is in the flag's help.
 func relatedness(flag *pflag.Flag, name string) (score int) {
 	summary := helpDetails.ReplaceAllString(flag.Usage, "")
 	for _, word := range topicWords(name) {

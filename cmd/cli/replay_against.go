@@ -34,7 +34,7 @@ func (f *replayFlags) addAgainst(cmd *cobra.Command) {
 	f.compareFlags.addPrimary(cmd)
 }
 
-// checkAgainst rejects gates that could not be checked after the run.
+// checkAgainst rejects flags that need --against if that is missing, and gates that could not be checked after the run.
 func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	for _, name := range []string{"fail-on-regression", "primary"} {
 		if cmd.Flags().Changed(name) && f.againstTargets == nil {
@@ -62,7 +62,7 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 	return nil
 }
 
-// runAgainst runs both sides.
+// runAgainst replays the trace alternately on --target and --against, and compares the results.
 func (f *replayFlags) runAgainst(
 	ctx context.Context, cmd *cobra.Command, t trace.Trace, opts live.Options, abort *aborter, bar *liveProgress,
 ) (err error) {
@@ -112,7 +112,8 @@ func (a *againstRun) prepareSides(ctx context.Context, t trace.Trace, opts live.
 	settings, options := []live.Settings{a.settings, a.settings}, []live.Options{opts, opts}
 	settings[1].Targets, settings[1].Workers = a.againstTargets, a.againstWorkers
 	for i, dir := range a.dirs {
-		settings[i].Run, options[i].Out = a.settings.Run+"-"+filepath.Base(dir), dir // distinct names give distinct cache salts
+		// Distinct run names give distinct cache salts.
+		settings[i].Run, options[i].Out = a.settings.Run+"-"+filepath.Base(dir), dir
 	}
 
 	sides, failedSide, err := live.PrepareSides(ctx, settings, t, options)
@@ -126,7 +127,7 @@ func (a *againstRun) prepareSides(ctx context.Context, t trace.Trace, opts live.
 	return preparationError(ctx, a.cmd, err)
 }
 
-// withAgainstFlags attributes the errors of servers to the flags that name the second side's.
+// withAgainstFlags makes errors about --target and --worker name --against and --against-worker instead.
 func withAgainstFlags(err error) error {
 	againstFlagByField := map[string]string{"target": "against", "worker": "against-worker"}
 	var p setting.Problems
@@ -142,10 +143,7 @@ func (a *againstRun) compareResults(results [2]*live.Result) error {
 	for i, r := range results {
 		a.dirs[i] = cmp.Or(r.Beside, a.dirs[i])
 	}
-	if a.outDir != "" &&
-		!a.quiet &&
-		results[0].Unchanged == "" &&
-		len(results[0].Repetitions) > 0 {
+	if a.outDir != "" && !a.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
 		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", a.outDir))
 	}
 
@@ -165,12 +163,7 @@ func (a *againstRun) compareResults(results [2]*live.Result) error {
 		return c.ServerTables(addressOf(results[0]), addressOf(results[1]), showAll)
 	}
 
-	compareErr := a.compareFlags.compareSides(
-		a.cmd,
-		[][]string{a.dirs[:1], a.dirs[1:]},
-		opts,
-		layOut,
-	)
+	compareErr := a.compareFlags.compareSides(a.cmd, [][]string{a.dirs[:1], a.dirs[1:]}, opts, layOut)
 
 	// The replay has written these runs itself, so an error in comparing them is not bad input.
 	if _, hasExitCode := errors.AsType[*exitError](compareErr); !hasExitCode {
@@ -185,7 +178,7 @@ func (a *againstRun) compareResults(results [2]*live.Result) error {
 	return errors.Join(a.verdictError(both), failOnErr, compareErr) // the first sets the exit status
 }
 
-// addressOf names the servers of a side as its files do.
+// addressOf returns the first URL in a side's run.json, with the number of further targets.
 func addressOf(side *live.Result) string {
 	targets := side.Repetitions[0].Info.Live.Targets
 	address := human.HideKeys(targets[0].URL)

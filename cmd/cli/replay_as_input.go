@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// checkReplayInputs rejects a folder of several replays as an input. For a single replay, it remarks that only the
-// workload is used, and not the fleet.
+// checkReplayInputs rejects the folder of a sweep or of several replays as an input. For a single replay with a
+// prediction, it remarks that only the workload is used, and not the fleet.
 func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 	for _, dir := range args {
 		if filepath.Base(dir) == rundir.InfoFile {

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// comparedPrediction is a replay's prediction, as the base side, beside its measurement.
+// comparedPrediction compares a replay's prediction (the base side) with its measurement (the new side).
 type comparedPrediction struct {
 	comparison *compare.Result
 	expected   *metrics.Expected // the ranges for real servers, or nil
@@ -51,7 +51,7 @@ func (f *replayFlags) comparePrediction(r *live.Result) (*comparedPrediction, er
 	return prediction, nil
 }
 
-// printReplayJSON prints a result, with the member "prediction" unless that is nil.
+// printReplayJSON prints a result. A prediction that is not nil is added as the member "prediction".
 func printReplayJSON(w io.Writer, r *live.Result, prediction *comparedPrediction) error {
 	if prediction == nil {
 		return printJSON(w, r)
@@ -67,11 +67,10 @@ func printReplayJSON(w io.Writer, r *live.Result, prediction *comparedPrediction
 	}
 
 	openResult := result[:len(result)-len("}")]
-	return printJSON(w,
-		json.RawMessage(slices.Concat(openResult, []byte(`,"prediction":`), comparison, []byte("}"))))
+	return printJSON(w, json.RawMessage(slices.Concat(openResult, []byte(`,"prediction":`), comparison, []byte("}"))))
 }
 
-// fitAdvice says how to correct the prediction by the measurement in dir, which is "" if that was not kept.
+// fitAdvice says how to correct the prediction with the measurement in dir. dir is "" if the run was not saved.
 func (f *replayFlags) fitAdvice(dir string) string {
 	switch {
 	case dir == "":
@@ -82,12 +81,13 @@ func (f *replayFlags) fitAdvice(dir string) string {
 
 	command := "reprise fit --requests " + shell.Quote(dir) + " --config " + shell.Quote(f.predictedDir)
 	if pools := f.config.Plan().Pools; len(pools) == 1 && pools[0].Instances > len(f.settings.Targets) {
-		command += fmt.Sprint(" --instances ", pools[0].Instances) // fit asks what a single target stood for
+		command += fmt.Sprint(" --instances ", pools[0].Instances) // fit needs the count behind a single target
 	}
 	return command + " --out " + shell.Quote(fittedFileBeside(dir))
 }
 
-// fittedFileBeside names the file for a run's correction. Inside the run's folder, it would make --overwrite refuse that folder.
+// fittedFileBeside names the file for a run's correction. It lies outside the run's folder, because an extra file there
+// would make --overwrite refuse the folder.
 func fittedFileBeside(dir string) string {
 	dir = filepath.Clean(dir)
 	if name := filepath.Base(dir); name == "." || name == ".." {

@@ -50,7 +50,7 @@ To run the missing repetitions, repeat the replay command with --resume.`,
 	return cmd
 }
 
-// verdictError returns an error if a finished replay is invalid or unfaithful.
+// verdictError returns an error if a finished replay is invalid, or is unfaithful without --allow-unfaithful.
 func (f *replayFlags) verdictError(r *live.Result) error {
 	var outage error
 	for _, repetition := range r.Repetitions {

@@ -20,7 +20,7 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 		return
 	}
 	length, err := f.preparedWork.Length()
-	if err != nil { // the replay meets the same error
+	if err != nil { // the replay will report this error
 		return
 	}
 
@@ -35,7 +35,7 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 		describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.preparedWork))
 }
 
-// announceLength says how long the loads that have not run yet will take. Of a search, only the first is known.
+// announceLength says how long the remaining loads will take. In a search, only the first load is known in advance.
 func (l *liveSweep) announceLength(ctx context.Context) {
 	if l.quiet {
 		return
@@ -55,7 +55,7 @@ func (l *liveSweep) announceLength(ctx context.Context) {
 			continue
 		}
 		prepared, err := l.workAt(ctx, load.Label)
-		if err != nil { // the replay of that load meets the same error
+		if err != nil { // the replay of that load will report this error
 			continue
 		}
 		if length, err := prepared.Length(); err == nil {
@@ -69,7 +69,7 @@ func (l *liveSweep) announceLength(ctx context.Context) {
 	}
 }
 
-// workAt prepares the work of one load without asking the servers for their context.
+// workAt prepares the work of one load without asking the servers for their context length.
 func (l *liveSweep) workAt(ctx context.Context, load string) (*work.Prepared, error) {
 	f, err := l.replayAt(ctx, load)
 	if err != nil {

@@ -28,7 +28,8 @@ func (f *replayFlags) addPolicy(cmd *cobra.Command) {
 		"how long that program may take to start or to answer")
 }
 
-// describePolicy asks the program of --policy what it is, and sets its keys.
+// describePolicy asks the program of --policy for its roles and keys. Unless the program serves only the prediction, it
+// becomes the client's router and its keys are set.
 func (f *replayFlags) describePolicy(cmd *cobra.Command) (err error) {
 	flags := cmd.Flags()
 	if err := checkPolicyFlags(flags, f.policyCommand); err != nil || f.policyCommand.Command == "" {

@@ -39,7 +39,7 @@ func (f *replayFlags) trackPredictedDir(predict work.Predictor) work.Predictor {
 	}
 }
 
-// checkTargets rejects several targets that cannot stand for the simulated instances.
+// checkTargets rejects several targets unless the simulated fleet is a single pool with that many instances.
 func (f *replayFlags) checkTargets() error {
 	targets := len(f.settings.Targets)
 	pools := f.config.Plan().Pools
@@ -58,7 +58,7 @@ func (f *replayFlags) checkTargets() error {
 	return nil
 }
 
-// flagsForSubset returns the flags that give some servers their part of a fleet's load.
+// flagsForSubset returns the flags that scale a fleet and its load down from numInstances to numServers.
 func (f *replayFlags) flagsForSubset(numServers, numInstances int) string {
 	fraction := float64(numServers) / float64(numInstances)
 	partOf := func(count int) int { return int(math.Ceil(fraction * float64(count))) }
@@ -77,7 +77,8 @@ func (f *replayFlags) flagsForSubset(numServers, numInstances int) string {
 	return flags
 }
 
-// predictionRemarks says what a single target stands for, and why the prediction is not what the input showed.
+// predictionRemarks returns remarks if one target represents several simulated instances, and if the prediction differs
+// from a simulation of the input.
 func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 	if f.predictedDir == "" {
 		return nil
@@ -120,7 +121,7 @@ func (f *replayFlags) differenceFromInput() string {
 	return ""
 }
 
-// storedMetrics returns the main metrics that lie beside the setup of a run or a recommendation, by their keys in a
+// storedMetrics returns the main metrics of the run or the recommendation that setupFile belongs to, by their keys in a
 // summary.
 func storedMetrics(setupFile string) map[string]gjson.Result {
 	valuesByKey := map[string]gjson.Result{}
@@ -142,7 +143,7 @@ func storedMetrics(setupFile string) map[string]gjson.Result {
 	return valuesByKey
 }
 
-// readJSON returns a file of a folder, or nothing if it cannot be read.
+// readJSON returns an empty result if the file cannot be read.
 func readJSON(dir, name string) gjson.Result {
 	text, _ := textfile.ReadFile(filepath.Join(dir, name))
 	return gjson.ParseBytes(text)

@@ -45,7 +45,7 @@ func (p *liveProgress) update(now live.Progress) {
 	p.bar.SetCurrent(int64(now.Ended))
 }
 
-// showWarnings puts warnings below the bar, with which they vanish. Call it before the first update.
+// showWarnings shows warnings below the bar for as long as the bar is visible. Call it before the first update.
 func (p *liveProgress) showWarnings(warnings metrics.Findings, width int) {
 	for _, line := range warnings.Wrap(width) {
 		p.warningLines = append(p.warningLines, mpb.BarFillerFunc(func(w io.Writer, _ decor.Statistics) error {

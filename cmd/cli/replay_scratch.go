@@ -16,7 +16,7 @@ const (
 )
 
 // newScratchFolder returns a temporary folder for runs that are compared but not kept, and the function that
-// removes it. A killed process cannot remove its own, so the next one does.
+// removes it. A killed process cannot remove its folder, so the next process does.
 func newScratchFolder() (dir string, remove func() error, err error) {
 	removeAbandonedScratch()
 
@@ -30,7 +30,8 @@ func newScratchFolder() (dir string, remove func() error, err error) {
 		return "", nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	// The lock gets its name only once it is held. Where locks do not work, no folder ever looks abandoned.
+	// Rename the lock file only once it is locked, so that no other process takes the folder for abandoned. Where locks
+	// do not work, it is never renamed.
 	if linelog.InUse(lockPath + ".new") {
 		_ = os.Rename(lockPath+".new", lockPath)
 	}

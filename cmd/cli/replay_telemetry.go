@@ -24,8 +24,8 @@ func (f *telemetryFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.listen, "metrics-listen", "", "serve Prometheus metrics at `HOST:PORT`")
 }
 
-// start launches the requested exporters. The caller must call stop, even after an error. It
-// fails if spans were lost.
+// start launches the requested exporters. The caller must call stop, even after an error. stop returns an error if
+// spans were lost.
 func (f *telemetryFlags) start(
 	cmd *cobra.Command, s *live.Settings,
 ) (observers []live.Observer, stop func() error, err error) {

@@ -123,7 +123,7 @@ func (f *reportFlags) validate(flags *pflag.FlagSet) (err error) {
 // exportsOneRun reports whether the flags ask for an export that describes a single run.
 func (f *reportFlags) exportsOneRun() bool { return f.exportFlag() != "" }
 
-// exportFlag returns the first flag that asks for such an export, or "".
+// exportFlag returns the first flag that asks for an export of a single run, or "".
 func (f *reportFlags) exportFlag() string {
 	switch {
 	case f.timeline != "":
@@ -216,8 +216,7 @@ func (f *reportFlags) open(paths [][]string, files *page.Files) (view reportView
 			return nil, nil, usererr.Conflict("--attain", path).Because("its trials were judged when they ran").
 				Remedy("Repeat the command that wrote it with this --attain; it reuses the trials.")
 		case studyView != nil:
-			if plots := studyView.Plots(); f.plot == "" &&
-				plots != nil &&
+			if plots := studyView.Plots(); f.plot == "" && plots != nil &&
 				strings.EqualFold(filepath.Ext(f.svg), ".svg") {
 				f.plot = plots[0].Key
 			}
@@ -284,7 +283,7 @@ func (f *reportFlags) addExports(files *page.Files, allRuns []*runs.Run) error {
 		return err
 	}
 
-	// Every run has a file of requests, but that of samples is optional.
+	// The requests file is required, but the samples file is optional.
 	for _, name := range []string{rundir.RequestsFile, rundir.SamplesFile} {
 		src, fileErr := os.Open(allRuns[0].Path(name))
 		if fileErr == nil {

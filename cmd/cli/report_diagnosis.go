@@ -10,28 +10,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// maxCallsToTryChanges is the size of a run up to which its page tries changes, each of which costs a simulation.
+// maxCallsToTryChanges is the most calls that a run may have for the report to try changes to its fleet. Each change
+// costs a simulation.
 const maxCallsToTryChanges = 50_000
 
-// explainMiss gives the page of a run that missed its target the cause and the best changes. The page is
-// of use without them, so a failure is only remarked on.
+// explainMiss adds the cause and the most helpful changes to the HTML page of a run that missed its SLO. The page is
+// useful without them, so a failed diagnosis only prints a remark.
 func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 	report, isRunReport := view.(*reports.Report)
-	if !isRunReport ||
-		f.html == "" ||
-		report.Missed() == nil ||
-		!report.Missed().Requests.Has("request_id") {
+	if !isRunReport || f.html == "" || report.Missed() == nil || !report.Missed().Requests.Has("request_id") {
 		return
 	}
 
 	run := report.Missed()
-	diagnosis, err := diagnoseRun(
-		cmd.Context(),
-		cmd,
-		run.Dir,
-		diagnose.Options{Attain: f.reportOptions.Attain, MostCalls: maxCallsToTryChanges},
-		false,
-	)
+	diagnosis, err := diagnoseRun(cmd.Context(), cmd, run.Dir,
+		diagnose.Options{Attain: f.reportOptions.Attain, MostCalls: maxCallsToTryChanges}, false)
 	if err != nil {
 		printRemark(cmd.ErrOrStderr(), "the page does not say why the SLO was missed: "+usererr.Of(err).OneLine())
 		return

@@ -39,8 +39,7 @@ always give the same simulation.`,
 	}
 
 	addVersionFlag(root)
-	addCommands(root, "Simulate", newUI(), newInit(), newSimulate(),
-		newSweep(), newRecommend(), newFleet(), newServe())
+	addCommands(root, "Simulate", newUI(), newInit(), newSimulate(), newSweep(), newRecommend(), newFleet(), newServe())
 	addCommands(root, "Real servers", newRecord(), newReplay(), newFit())
 	addCommands(root, "Traces and results", newTrace(), newReport(), newCompare(), newExplain())
 	addCommands(root, referenceGroup, newLatency(), newCatalog(), newSchema(), newVersion())

@@ -97,7 +97,7 @@ func (f *runFlags) configSources(cmd *cobra.Command, args []string) (sources con
 		sources.Short = append(sources.Short, config.Short{Flag: "--input", Set: "trace.path=[]"})
 	}
 	if f.likeServer {
-		sources.LikeServer = func(string) {} // --verbose has these lines
+		sources.LikeServer = func(string) {} // discard the remarks, which --verbose shows anyway
 	}
 	err = f.keyFlags.applyToSources(cmd.Flags(), &sources)
 	return sources, err

@@ -121,11 +121,8 @@ const byteTokens = 1 << 8
 func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 	if f.tokenizer == "" {
 		if f.vocabulary != 0 && f.vocabulary < byteTokens {
-			return nil, usererr.Invalid(
-				"--vocabulary",
-				f.vocabulary,
-				fmt.Sprintf("at least %d, a token for each byte", byteTokens),
-			)
+			return nil, usererr.Invalid("--vocabulary", f.vocabulary,
+				fmt.Sprintf("at least %d, a token for each byte", byteTokens))
 		}
 		return serve.Bytes{}, nil
 	}
@@ -138,11 +135,8 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 		return nil, usererr.New("--tokenizer %s has no token to make up outputs from", f.tokenizer).
 			Because("no token's text encodes to its own id").Remedy("Choose another tokenizer, or remove --tokenizer.")
 	case f.vocabulary != 0 && f.vocabulary < tokenizer.Vocabulary():
-		return nil, usererr.Invalid(
-			"--vocabulary",
-			f.vocabulary,
-			fmt.Sprintf("at least the %d ids of the tokenizer", tokenizer.Vocabulary()),
-		)
+		return nil, usererr.Invalid("--vocabulary", f.vocabulary,
+			fmt.Sprintf("at least the %d ids of the tokenizer", tokenizer.Vocabulary()))
 	}
 	return tokenizer, nil
 }

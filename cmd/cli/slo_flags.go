@@ -36,7 +36,8 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 				class = cmp.Or(namedClass, class)
 				targetsByClass[class] = append(targetsByClass[class], rest)
 				if gate.NamesITL(rest) {
-					_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)}) // the flag exists
+					// This cannot fail, because the flag exists.
+					_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)})
 				}
 			}
 
@@ -48,7 +49,7 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 // itlAnnotation holds a target of --slo that was written with the name itl.
 const itlAnnotation = "itl"
 
-// sloFindings returns the warning that a target on ITL is really one on TPOT.
+// sloFindings returns a warning if --slo has a target named itl, which really limits TPOT.
 func sloFindings(flags *pflag.FlagSet) (findings metrics.Findings) {
 	for _, target := range flags.Lookup("slo").Annotations[itlAnnotation] {
 		findings.Add("itl_is_mean",
@@ -141,7 +142,7 @@ func (f failOn) check(s *metrics.Summary) error {
 	return f.checkJSON(summary)
 }
 
-// checkJSON is check for a summary.json.
+// checkJSON is like [failOn.check], but takes the contents of a summary.json.
 func (f failOn) checkJSON(summary []byte) (err error) {
 	for _, violation := range gate.Check(f, summary) {
 		err = errors.Join(err, fmt.Errorf("--fail-on %w", violation))
@@ -152,13 +153,13 @@ func (f failOn) checkJSON(summary []byte) (err error) {
 	return nil
 }
 
-// checkTrial is checkJSON without the condition slo. The verdict on a trial depends on --attain, --window and longer
-// runs, which its summary does not know.
+// checkTrial is like [failOn.checkJSON], but skips the condition "slo". The verdict on a trial depends on --attain,
+// --window and longer runs, none of which is in its summary.
 func (f failOn) checkTrial(summary []byte) error {
 	return slices.DeleteFunc(slices.Clone(f), gate.Condition.IsVerdict).checkJSON(summary)
 }
 
-// checkSweep is check for a sweep whose rows hold the results of checkTrial.
+// checkSweep applies the conditions to a sweep. The field Held of each row must have the result of [failOn.checkTrial].
 func (f failOn) checkSweep(s *study.Sweep) (err error) {
 	var trialErrors []error
 	for _, row := range s.Rows.Rows {

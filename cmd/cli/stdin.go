@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// readServerCommand replaces --server-command - by standard input, which other users cannot see as they can arguments.
+// readServerCommand reads the value of --server-command from standard input if it is "-". Other users of the machine
+// can see a process's arguments, but not its standard input.
 func readServerCommand(cmd *cobra.Command, args []string) error {
 	const name, maxBytes = "server-command", 1 << 20
 	flag := cmd.Flags().Lookup(name)

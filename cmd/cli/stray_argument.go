@@ -34,7 +34,7 @@ type surplusArgumentError string
 
 func (e surplusArgumentError) Error() string { return "surplus argument " + string(e) }
 
-// explainStrayArgument guesses what was meant by an argument that is no file, or is one too many.
+// explainStrayArgument guesses what was meant by an argument that is not a file, or is one too many.
 func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) error {
 	if reportError(err, io.Discard) != exitBadInput {
 		return err
@@ -48,8 +48,7 @@ func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) e
 	if surplus, ok := errors.AsType[surplusArgumentError](err); ok {
 		return explainSurplusArgument(cmd, commandLine, string(surplus), err)
 	}
-	if missing, ok := errors.AsType[*fs.PathError](err); ok &&
-		os.IsNotExist(missing) &&
+	if missing, ok := errors.AsType[*fs.PathError](err); ok && os.IsNotExist(missing) &&
 		slices.Contains(args, missing.Path) {
 		return explainMissingArgument(cmd, commandLine, missing.Path, err)
 	}
@@ -69,7 +68,7 @@ func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) e
 	return err
 }
 
-// unquotedName returns the name of a model or a GPU that several words after a flag spell, or "".
+// unquotedName returns the longest sequence of two or more words after a flag that names a model or a GPU, or "".
 func unquotedName(commandLine []string, flag string) (name string) {
 	words := commandLine[slices.Index(commandLine, flag)+1:]
 	for i, word := range words {
@@ -183,8 +182,7 @@ func guessByForm(cmd *cobra.Command, commandLine []string, stray string) string 
 	return "If you mean a setting, give it with its flag: " + strings.Join(flags, " ")
 }
 
-// flagBefore returns the flag that, with its value, stands directly before a stray argument. It is nil if there is
-// none.
+// flagBefore returns the flag and value that come directly before a stray argument, or a nil flag.
 func flagBefore(cmd *cobra.Command, commandLine []string, stray string) (flag *pflag.Flag, value string) {
 	for i, arg := range commandLine {
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
@@ -270,10 +268,7 @@ func asFlag(cmd *cobra.Command, arg string) string {
 		return "--listen 127.0.0.1:" + arg
 	case isPair && lacksFlag(cmd, key):
 		return "--" + key + "=" + shell.Quote(value)
-	case isPair &&
-		strings.Contains(value, ",") &&
-		cmd.Flags().Lookup("vary") != nil &&
-		!strings.Contains(key, "<"):
+	case isPair && strings.Contains(value, ",") && cmd.Flags().Lookup("vary") != nil && !strings.Contains(key, "<"):
 		return "--vary " + shell.Quote(arg)
 	case strings.Contains(arg, "<") && lacksFlag(cmd, "slo"):
 		return "--slo " + shell.Quote(arg)

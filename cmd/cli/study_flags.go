@@ -136,7 +136,7 @@ func (f *studyFlags) parseGrid(cmd *cobra.Command) (g sweep.Grid, err error) {
 	return g, nil
 }
 
-// latencyFlags pairs the further flags of latency show with their keys, where vLLM has no flag of that name.
+// latencyFlags holds the keys of the flags of latency show that neither [modelFlags] nor vLLM has.
 var latencyFlags = []keyFlag{
 	{name: "pp", key: tunable.PipelineParallel},
 	{name: "dcp", key: deploy.DCPKey},
@@ -145,8 +145,8 @@ var latencyFlags = []keyFlag{
 	{name: "two-batch-overlap", key: "latency.two_batch_overlap"},
 }
 
-// parseAxis reads the argument of a flag that names an axis. The name of a flag of any command, or of an
-// engine, stands for its key.
+// parseAxis parses the KEY=VALUES argument of --vary or --also. In place of the key, it accepts the name of a flag that
+// is short for the key, in Reprise or in vLLM.
 func (f *studyFlags) parseAxis(flag, argument string) (keys.Axis, error) {
 	location := flag + " " + argument
 	name, values, _ := strings.Cut(argument, "=")
@@ -155,13 +155,15 @@ func (f *studyFlags) parseAxis(flag, argument string) (keys.Axis, error) {
 	shortFlags := slices.Concat(systemFlags, f.keyFlags.shortFlags, modelFlags, loadFlags, trafficFlags, latencyFlags)
 	if i := slices.IndexFunc(shortFlags, func(k keyFlag) bool { return k.name == name }); i >= 0 {
 		argument = shortFlags[i].key + "=" + values
-	} else if key := servercmd.Key("vllm", name); strings.HasSuffix(key, "."+strings.ReplaceAll(name, "-", "_")) { // others may need converting
+	} else if key := servercmd.Key("vllm", name); strings.HasSuffix(key, "."+strings.ReplaceAll(name, "-", "_")) {
+		// A flag of vLLM must have the same name as its key, because the values of other flags may need converting.
 		argument = key + "=" + values
 	}
 	return keys.ParseAxis(location, argument)
 }
 
-// loadBase reads the configuration. It applies initial before the flags, and takes a bare --price for all GPUs.
+// loadBase reads the configuration. The assignments in initial are applied before the flags. A --price without a GPU's
+// name applies to all GPUs.
 func (f *studyFlags) loadBase(cmd *cobra.Command, args []string, initial ...config.Short) (*config.Base, error) {
 	sources, err := f.configSources(cmd, args)
 	if err != nil {
@@ -233,7 +235,7 @@ func (f *studyFlags) newTrialBuilder(
 	return builder, folder, err
 }
 
-// pricedGPU resolves a name in --price. It may be the name inside a file that is among the command's GPUs.
+// pricedGPU returns the canonical name of a GPU in --price. The name may also be defined in a GPU file that gpus lists.
 func pricedGPU(name string, gpus []string) (string, error) {
 	for _, candidate := range gpus {
 		if gpu, err := predict.GPU(candidate); err == nil && strings.EqualFold(gpu.Name, name) {
@@ -244,8 +246,8 @@ func pricedGPU(name string, gpus []string) (string, error) {
 	return gpu.Name, err
 }
 
-// buildIdentity distinguishes this program from any that may simulate differently: by its commit if it was built
-// from nothing else, and otherwise by its bytes.
+// buildIdentity distinguishes this program from any that may simulate differently. It returns the version and commit if
+// the commit determines all of the code, and otherwise a digest of the executable.
 func buildIdentity() (string, error) {
 	stamp := commit
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -270,8 +272,8 @@ var programDigest = sync.OnceValues(func() (string, error) {
 	return input.DigestOnDisk(path)
 })
 
-// commitCoversBuild reports whether the commit of a build stands for all of its code. That of another program
-// does not cover the Reprise that it calls, and no commit covers a module that a folder replaces.
+// commitCoversBuild reports whether a build's commit determines all of its code. It does not if another program imports
+// Reprise, or if a local folder replaces a module.
 func commitCoversBuild(info *debug.BuildInfo) bool {
 	fromFolder := func(m *debug.Module) bool { return m.Replace != nil && m.Replace.Sum == "" }
 	return info.Main.Path == "github.com/reprise-sim/reprise" && !slices.ContainsFunc(info.Deps, fromFolder)
@@ -291,8 +293,8 @@ func (f *studyFlags) beginTrials(
 		err = folder.Keep(builder)
 	}
 
-	// If this command is stopped, the next must not mix its trials with those of the program before an
-	// edit. A shard leaves the trials of the others alone.
+	// The policy program may have been edited, so drop its stored trials now. Otherwise a search that is interrupted
+	// and resumed would mix old trials with new ones. A shard must keep the trials of the other shards.
 	renewsProgram := f.overwrite && cmd.Flags().Changed("policy") && !cmd.Flags().Changed("shard")
 	if err == nil && folder != nil && renewsProgram {
 		err = folder.Store().DropPrograms()
@@ -300,7 +302,7 @@ func (f *studyFlags) beginTrials(
 	return err
 }
 
-// classifyStartError returns the error of a study that could not begin. A file that has changed is not bad input.
+// classifyStartError marks the error as a failure of the run if an input file changed while the study was starting.
 func classifyStartError(err error) error {
 	if errors.As(err, new(*input.ChangedError)) {
 		return asRunFailure(err)

@@ -15,7 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// rewordSystemErrors finds the operating system's errors inside err, and gives them plain words where text quotes them.
+// rewordSystemErrors finds the operating system's errors inside err, and replaces their messages in text with plainer
+// ones.
 func rewordSystemErrors(text string, err error) string {
 	plain := plainSystemError(err)
 	if plain == nil {
@@ -25,7 +26,7 @@ func rewordSystemErrors(text string, err error) string {
 		return text
 	}
 
-	// The plain error brings its remedies only where the quoted error ends a line that has no remedy below it.
+	// Include the plain error's remedies only if the original message ends a line that has no remedy below it.
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		prefix, endsLine := strings.CutSuffix(strings.TrimSuffix(line, "."), err.Error())
@@ -83,7 +84,8 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 	}
 	statement := usererr.New("%s cannot be %s", e.Path, participle)
 
-	// Unlike errors.Is, this leaves out a path that a confined process may not read, whose folder must stay unseen.
+	// Unlike errors.Is, os.IsNotExist is false for a path that a confined process may not read. Suggestions for such a
+	// path would reveal the contents of its folder.
 	isMissing := os.IsNotExist(e)
 
 	switch {
@@ -105,7 +107,8 @@ func plainFileError(e *fs.PathError) *usererr.Error {
 	return usererr.New("%w (%v)", statement, e.Err)
 }
 
-// suggestPath adds a remedy to the error of a missing file, if it is one of the examples or has a neighbour of a similar name.
+// suggestPath adds a remedy to the error about a missing file, if the examples have not been written yet or the file's
+// folder has an entry with a similar name.
 func suggestPath(missing *usererr.Error, path string) *usererr.Error {
 	path = filepath.Clean(path)
 	if strings.HasPrefix(filepath.ToSlash(path), "examples/") && !pathExists("examples") {

@@ -75,13 +75,11 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	addCompletion(cmd, "rows", oneOf(formats.Auto, formats.RowsLogged, formats.RowsPlain))
 	addCompletion(cmd, "time-unit", oneOf(formats.TimeUnits()...))
 	addCompletion(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))
-	addCompletion(cmd, "format",
-		oneOf(append([]string{f.settings.Format}, formats.Names()...)...))
+	addCompletion(cmd, "format", oneOf(append([]string{f.settings.Format}, formats.Names()...)...))
 	addCompletion(cmd, "prompts", oneOf(trace.PromptsWhole, trace.PromptsAdded))
 	addCompletion(cmd, "ids-cover", oneOf(f.settings.IDsCover, trace.CoverStarted, trace.CoverFull))
 }
 
-// requireFiles requires at least one file argument.
 func requireFiles(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usererr.Missing("trace file").Remedy("Name one: %s", cmd.UseLine())

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// checkNameUnused rejects an output whose name belongs to another trace, unless --overwrite is given.
+// checkNameUnused rejects --out if that file or its call log exists, unless --overwrite is given.
 func (f *traceOutputFlags) checkNameUnused() error {
 	if f.path == "-" || f.overwrite {
 		return nil

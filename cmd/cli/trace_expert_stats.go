@@ -73,16 +73,13 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	defer recording.Close()
 
 	if f.numExperts != 0 && (f.numExperts < recording.Experts || f.numExperts >= experts.Hole) {
-		return usererr.Invalid("--experts", f.numExperts, fmt.Sprintf("from %d to %s",
-			recording.Experts, human.Count(float64(experts.Hole-1))))
+		return usererr.Invalid("--experts", f.numExperts,
+			fmt.Sprintf("from %d to %s", recording.Experts, human.Count(float64(experts.Hole-1))))
 	}
 	recording.Experts = max(recording.Experts, f.numExperts)
 	if f.numRanks < 1 || f.numRanks > recording.Experts {
-		return usererr.Invalid(
-			"--ranks",
-			f.numRanks,
-			fmt.Sprintf("from 1 to %d, the number of experts", recording.Experts),
-		)
+		return usererr.Invalid("--ranks", f.numRanks,
+			fmt.Sprintf("from 1 to %d, the number of experts", recording.Experts))
 	}
 
 	batches, err := recording.Batches(f.numRanks)

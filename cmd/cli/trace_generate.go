@@ -132,7 +132,7 @@ func (f *generateFlags) run(cmd *cobra.Command, serveGenFiles []string) error {
 	return f.out.writeTrace(beginWriting(), cmd, t, src)
 }
 
-// applyImageSize turns --image-size into keys. Alone, it stands for one image.
+// applyImageSize turns --image-size into assignments. Without --images or --spec, it implies one image for each call.
 func (f *generateFlags) applyImageSize(cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("image-size") || f.serveGen {
 		return nil
@@ -157,7 +157,7 @@ func (f *generateFlags) applyImageSize(cmd *cobra.Command) error {
 	return nil
 }
 
-// generate returns the trace of a spec, or with --cached the assumed traffic of its lengths and rate.
+// generate returns the trace of a spec. With --cached, it takes the spec's lengths and rate as mean values instead.
 func (f *generateFlags) generate(cmd *cobra.Command, spec synth.Spec) (trace.Trace, error) {
 	if cmd.Flags().Changed("cached") {
 		return f.generateFromMeans(cmd, spec)
@@ -227,7 +227,7 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 	load.Rate = spec.Arrival.Rate
 	var window metrics.Window
 
-	// Make the window long enough for --tasks conversations, each of which has 1 ÷ (1 − cachedFraction) calls.
+	// Make the window long enough for --tasks conversations, which have 1 ÷ (1 − cachedFraction) calls on average.
 	if flags.Changed("tasks") {
 		window.Seconds = new(1.5 * float64(spec.Tasks) / (1 - cachedFraction) / *load.Rate)
 	}

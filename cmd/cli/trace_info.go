@@ -143,7 +143,7 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 // barWidth is the width of a histogram's longest bar.
 const barWidth = 40
 
-// barLabelWidth is the room for the edges, the count and the percentage of a bar.
+// barLabelWidth is the room for the bin's bounds, the count and the percentage of a bar.
 const barLabelWidth = 42
 
 // printStats prints a trace's statistics as text.
@@ -167,8 +167,7 @@ func printStats(w screen.Writer, traceStats *stats.Stats, verbose bool) {
 
 	if r := traceStats.Rate; r != nil && len(r.PerS) > 1 {
 		fmt.Fprintf(w, "\n%ss per second over the %d windows of %s: mean %.4g, peak %.4g at %s\n",
-			taskNoun, len(r.PerS), human.Bound(r.WindowMs),
-			r.Mean, r.Peak, formatTraceTime(r.PeakAtMs))
+			taskNoun, len(r.PerS), human.Bound(r.WindowMs), r.Mean, r.Peak, formatTraceTime(r.PeakAtMs))
 		printSparkline(w, r.Spark())
 	}
 
@@ -196,7 +195,7 @@ func printSparkline(w screen.Writer, spark string) {
 	}
 }
 
-// assumptionTexts describes each choice of a reader, by the flag that changes it and its value.
+// assumptionTexts describes how a trace was interpreted. Each key is the name of a flag and one of its values.
 var assumptionTexts = map[[2]string]string{
 	{"prompts", trace.PromptsWhole}:   "each row holds its whole prompt",
 	{"prompts", trace.PromptsAdded}:   "each row holds only the tokens that its turn adds",
@@ -240,7 +239,6 @@ type distributionRow struct {
 	distribution *stats.Distribution
 }
 
-// printDistributions prints a table of distributions.
 func printDistributions(w io.Writer, rows []distributionRow) {
 	t := screen.NewTable("", "mean", "min", "p50", "p90", "p95", "p99", "max", "samples")
 	for _, row := range rows {
@@ -253,7 +251,7 @@ func printDistributions(w io.Writer, rows []distributionRow) {
 	t.Write(w)
 }
 
-// tierNames names the tiers of the JSON as a run's summary does.
+// tierNames replaces the cache tiers' names in JSON with the names that a run's summary prints.
 var tierNames = strings.NewReplacer("L0", "GPU memory", "L1", "CPU offload cache")
 
 // printSharing prints the hit rate of each cache size.

@@ -12,10 +12,9 @@ import (
 // printAgents prints the statistics of a trace with sessions or graphs.
 func printAgents(w screen.Writer, s *stats.Stats) {
 	agents, edges := s.Agents, s.Edges
-	fmt.Fprintf(w, "\n%s, %s, %s; %s, %d inferred\n", human.Plural(s.Tools, "tool"), human.Plural(s.Waits, "wait"),
-		human.Plural(agents.SubAgents, "sub-agent"),
-		human.Plural(edges.Completion+edges.Dispatch+edges.Output, "edge"),
-		edges.Inferred)
+	fmt.Fprintf(w, "\n%s, %s, %s; %s, %d inferred\n",
+		human.Plural(s.Tools, "tool"), human.Plural(s.Waits, "wait"), human.Plural(agents.SubAgents, "sub-agent"),
+		human.Plural(edges.Completion+edges.Dispatch+edges.Output, "edge"), edges.Inferred)
 
 	rows := []distributionRow{
 		{"turns of a session", agents.Turns},
@@ -44,16 +43,14 @@ func printAgents(w screen.Writer, s *stats.Stats) {
 		t.Numbered = true
 		for _, n := range agents.ByTurn {
 			t.Addf("%s\t%d\t%.1f\t%.1f",
-				n.Turns, n.Calls, float64(n.New)/float64(n.Calls),
-				float64(n.Reused)/float64(n.Calls))
+				n.Turns, n.Calls, float64(n.New)/float64(n.Calls), float64(n.Reused)/float64(n.Calls))
 		}
 		t.Write(w)
 	}
 
 	if f := agents.InFlight; f != nil {
 		fmt.Fprintf(w, "\ntasks in flight over %d windows of %s: mean %.4g, peak %d at %s\n",
-			len(f.Windows), human.Bound(f.WindowMs), f.Mean,
-			f.Peak, formatTraceTime(f.PeakAtMs))
+			len(f.Windows), human.Bound(f.WindowMs), f.Mean, f.Peak, formatTraceTime(f.PeakAtMs))
 		printSparkline(w, f.Spark())
 	}
 }

@@ -37,7 +37,8 @@ func (f *cacheFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.sources.Set, "set", nil, "set a configuration `key=value`; repeatable")
 }
 
-// loadConfig reads the configuration and returns how it reads the trace, or nil if there is none.
+// loadConfig reads the configuration, keeps its cache tiers, and returns its trace section. It returns nil without
+// --config or --set.
 func (f *cacheFlags) loadConfig(cmd *cobra.Command, paths []string) (*config.Trace, error) {
 	if f.order != "" && f.order != stats.ByTask && f.order != stats.ByTime {
 		return nil, usererr.Invalid("--order", f.order, "task or time")
@@ -89,22 +90,23 @@ type storeSize struct {
 	GiB    float64 `json:"gib,omitempty"` // 0 without a model
 	Order  string  `json:"order"`
 
-	traffic string // for which the size holds
+	traffic string // what the size applies to, such as "100 requests"
 }
 
-// storeTolerance is a fraction of all prompt blocks.
+// storeTolerance is the gain in hit rate that is too small to justify a larger store, as a fraction of all prompt
+// blocks.
 const storeTolerance = 0.01
 
-// storeSize returns that size, or nil if no cache gains so much. A store serves all tasks at once, so it
-// sees the prompts in order of time, unless the user asks for another order.
+// storeSize returns the smallest shared store whose hit rate is within [storeTolerance] of an unlimited one's. It
+// returns nil if no cache has a hit rate above that tolerance. A store serves all tasks at once, so it sees the prompts
+// in order of time, unless the user asks for another order.
 func (f *cacheFlags) storeSize(t trace.Trace, s *stats.Stats) (*storeSize, error) {
 	if s.Sharing == nil || !(s.Sharing.HitRate > storeTolerance) {
 		return nil, nil
 	}
 
 	sharing := s.Sharing
-	if hasSeveralTurns := s.Turns != nil && s.Turns.Max > 1; hasSeveralTurns &&
-		f.order == "" &&
+	if hasSeveralTurns := s.Turns != nil && s.Turns.Max > 1; hasSeveralTurns && f.order == "" &&
 		sharing.Order != stats.ByTime {
 		inTimeOrder, err := stats.Of(t, stats.Options{Order: stats.ByTime})
 		if err != nil {

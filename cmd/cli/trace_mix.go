@@ -99,8 +99,8 @@ func (f *traceFlags) openEach(cmd *cobra.Command, paths []string) (traces []trac
 	return traces, nil
 }
 
-// openWithFewerSettings opens a trace that has rejected some settings: with those for other traces, with those for a
-// server's metrics, or with none.
+// openWithFewerSettings opens a trace that has rejected some settings. If --match or --period is given, it first tries
+// without these two, and then with only these two. The last attempt uses the defaults.
 func openWithFewerSettings(s config.Trace) (t trace.Trace, err error) {
 	defaults := config.Defaults().Trace
 	defaults.Path = s.Path

@@ -27,7 +27,6 @@ type traceOutputFlags struct {
 	expertRoutes      *moe.Routes // if set, they replace the experts of the input
 }
 
-// writableFormats returns the formats that can be written, by name.
 func writableFormats() map[string]formats.Format {
 	byName := map[string]formats.Format{}
 	for _, f := range formats.All() {
@@ -47,7 +46,6 @@ func (f *traceOutputFlags) add(cmd *cobra.Command, format, formatDoc string) {
 	addCompletion(cmd, "to", oneOf(names...))
 }
 
-// create opens the output.
 func (f *traceOutputFlags) create(stdout io.Writer, path string, h trace.Header) (trace.Sink, error) {
 	format, ok := writableFormats()[f.format]
 	switch {
@@ -62,8 +60,9 @@ func (f *traceOutputFlags) create(stdout io.Writer, path string, h trace.Header)
 	return format.Create(path, h)
 }
 
-// writeTrace writes the tasks of src, which come from t, and closes src. If ctx is cancelled or
-// a task is rejected, no file is left. A trace without tasks goes beside an existing file.
+// writeTrace writes the tasks of src, which come from t, and closes src. If ctx is cancelled or a task is rejected, no
+// file is left. A trace without tasks never replaces an existing file: it is saved beside the file, and an error says
+// so.
 func (f *traceOutputFlags) writeTrace(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
 	peeked := &peekedSource{Source: src}
 	peeked.task, peeked.err = src.Next()

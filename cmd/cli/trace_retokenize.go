@@ -82,8 +82,7 @@ func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokeni
 		return nil, err
 	}
 
-	day := retokenize.TemplateDate(
-		f.date, source.Header().Date, time.Now().Format(time.DateOnly))
+	day := retokenize.TemplateDate(f.date, source.Header().Date, time.Now().Format(time.DateOnly))
 	target, err := retokenize.Open(f.in.settings.Tokenizer, f.template, day)
 	if err != nil {
 		return nil, err

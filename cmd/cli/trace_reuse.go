@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// writeWithReuse is [traceOutputFlags.writeTrace], and then prints the reusable fraction of the prompts in each input
-// and in the result.
+// writeWithReuse calls [traceOutputFlags.writeTrace]. If the trace shows what its prompts share, it then prints the
+// reusable fraction of the prompts in each input and in the result.
 func (f *traceOutputFlags) writeWithReuse(
 	ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source, inputs ...trace.Trace,
 ) error {

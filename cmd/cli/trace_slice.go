@@ -94,10 +94,6 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 		h.Incomplete = human.Join("; ", h.Incomplete, "cut after "+human.Plural(f.maxCalls, "call"))
 		t = &tasks.Derived{Head: h, Counts: *r}
 	}
-	return f.out.writeTrace(
-		beginWriting(),
-		cmd,
-		t,
-		transform.FirstCalls(trace.Slice(src, f.offset, f.maxTasks), f.maxCalls),
-	)
+	return f.out.writeTrace(beginWriting(), cmd, t,
+		transform.FirstCalls(trace.Slice(src, f.offset, f.maxTasks), f.maxCalls))
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// configUsage states the sections of a configuration that a command uses. Every other key that is given gets a
-// finding, so a new section is named until a command lists it. The commands simulate, fleet and serve
-// run the configuration as it is, and package config names the keys that such a run does not read.
+// configUsage lists the sections of a configuration that a command uses. Any other key that the user sets gets a
+// finding, so a new section is reported as unused until a command lists it. The commands simulate, fleet and serve need
+// no such list: they run the configuration as it is, and package config reports the keys that the run does not read.
 type configUsage struct {
 	sections, except []string
 	reason           string // why the other keys have no effect
@@ -40,8 +40,8 @@ var (
 	}
 )
 
-// unusedKeyFindings names the given keys that the command does not use. A file serves many commands, so its keys
-// deserve only a note.
+// unusedKeyFindings reports the keys that the user has set but the command does not use. A configuration file serves
+// many commands, so its keys get only a note.
 func (u *configUsage) unusedKeyFindings(base *config.Base) (findings metrics.Findings) {
 	isUsed := func(key string) bool {
 		within := func(section string) bool { return keys.Within(key, section) }
@@ -49,16 +49,13 @@ func (u *configUsage) unusedKeyFindings(base *config.Base) (findings metrics.Fin
 	}
 
 	inArguments, inFile := base.Given()
-	findings.Join(noEffectFinding(
-		namesAsTyped(base, slices.DeleteFunc(inArguments, isUsed)),
-		u.reason,
-		metrics.Caution,
-	)...)
+	findings.Join(noEffectFinding(namesAsTyped(base, slices.DeleteFunc(inArguments, isUsed)),
+		u.reason, metrics.Caution)...)
 	findings.Join(noEffectFinding(slices.DeleteFunc(inFile, isUsed), u.reason, metrics.Note)...)
 	return findings
 }
 
-// namesAsTyped returns keys under the names by which they were given.
+// namesAsTyped returns the name by which the user set each key, such as its flag.
 func namesAsTyped(base *config.Base, keyPaths []string) (names []string) {
 	for _, key := range keyPaths {
 		names = append(names, base.NameOf(key))
@@ -102,13 +99,12 @@ func remarkOnColumns(cmd *cobra.Command, log string, notRead []string) {
 	}
 }
 
-// variedKeyFindings names the keys that an argument sets and an axis sets again in every trial.
+// variedKeyFindings reports the keys that are set on the command line, but that an axis overrides in every trial.
 func variedKeyFindings(base *config.Base, axes []keys.Axis) metrics.Findings {
 	inArguments, _ := base.Given()
 	isFixed := func(key string) bool {
 		return !slices.ContainsFunc(axes, func(a keys.Axis) bool { return a.Name == key })
 	}
 	return noEffectFinding(namesAsTyped(base, slices.DeleteFunc(inArguments, isFixed)),
-		"that setting is varied, so every trial has its own value",
-		metrics.Caution)
+		"that setting is varied, so every trial has its own value", metrics.Caution)
 }

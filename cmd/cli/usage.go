@@ -81,7 +81,7 @@ func unknownCommand(parent *cobra.Command, arg string) *usererr.Error {
 		Remedy("Use %s.", usererr.Or(names))
 }
 
-// suggestCommand adds the command that does the job which an unknown command's name describes.
+// suggestCommand adds a remedy for command names that users may expect, such as "bench".
 func suggestCommand(message *usererr.Error, arg string) *usererr.Error {
 	switch arg {
 	case "capacity":
@@ -102,7 +102,7 @@ func didYouMean(guess string) string {
 	return ". Did you mean " + guess + "?"
 }
 
-// explainUsage rewords the error of an unknown command, and adds an example to that of a command without arguments.
+// explainUsage rewords the error about an unknown command. If a command failed without arguments, it adds an example.
 func explainUsage(root *cobra.Command, args []string, err error) error {
 	if err == nil {
 		return nil

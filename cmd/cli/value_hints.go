@@ -22,7 +22,7 @@ var (
 	valueList      = regexp.MustCompile(`^[\w./-]+(,[\w./-]+)+$`)
 	valueRange     = regexp.MustCompile(`^(\d+)(?:\.\.|-|:)(\d+)$`)
 	otherSeparator = regexp.MustCompile(`[ ;|=]|^[\d.]+([-:/]|\.\.)\d`)
-	// commaInNumber matches 1,000 and 0,5, which are hardly lists.
+	// commaInNumber matches 1,000 and 0,5, which are unlikely to be lists.
 	commaInNumber = regexp.MustCompile(`,0\d|^0,\d+$`)
 )
 
@@ -35,7 +35,7 @@ func explainValues(cmd *cobra.Command, err error) error {
 	for _, problem := range problemsOf(err) {
 		value := typedValueOf(cmd, problem)
 		list := variedValues(value)
-		isRejectedList := list != "" && strings.Contains(problem.Text, strconv.Quote(value)) // a hidden value stays hidden
+		isRejectedList := list != "" && strings.Contains(problem.Text, strconv.Quote(value)) // never reveal a hidden value
 
 		switch {
 		case hasMiswrittenList(cmd, problem):
@@ -81,7 +81,8 @@ func variedValues(value string) string {
 	return ""
 }
 
-// hasMiswrittenList reports whether a problem is about a value of --vary that holds several, such as 2:8:2.
+// hasMiswrittenList reports whether a problem is about a list in --vary that has the wrong syntax, such as 2:8:2 or
+// [2,4].
 func hasMiswrittenList(cmd *cobra.Command, problem study.Problem) bool {
 	for _, argument := range flagValuesOrArgs(cmd, "vary") {
 		_, list, _ := strings.Cut(argument, "=")
@@ -110,8 +111,8 @@ func withBurstRemedies(message *usererr.Error) *usererr.Error {
 		Remedy("To keep a number of them in flight, replace it with --concurrency 16.")
 }
 
-// withValueRemedies is [explainValues] for unknown flags, whose counterparts would reject the same values.
-// It shows no value, because that of an unknown flag may be a secret.
+// withValueRemedies is like [explainValues], for unknown flags whose values our equivalent flags would reject too. It
+// does not show the values, because they may be secrets.
 func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string) *usererr.Error {
 	unknownFlags := unknownFlagsIn(cmd.Flags(), args)
 	for i, arg := range args {
@@ -135,7 +136,7 @@ func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string
 	return message
 }
 
-// offerVary adds --vary to the error about a list that the parser of a sweep's flags has found.
+// offerVary suggests --vary if a flag of sweep failed to parse because its value is a list or a range.
 func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, err error) error {
 	if cmd.Name() != "sweep" || variedValues(e.GetValue()) == "" {
 		return err

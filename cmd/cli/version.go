@@ -22,7 +22,6 @@ var (
 // unknownCommit is reported if the commit cannot be determined.
 const unknownCommit = "unknown"
 
-// buildInfo identifies this build.
 type buildInfo struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit"`

@@ -11,7 +11,7 @@ type Aliased interface {
 	Aliases() map[string]string
 }
 
-// canonicalKey returns the key that path is another name of, or path itself.
+// canonicalKey returns the key of which path is an alias, or else path itself.
 func (r *Reading) canonicalKey(path string) string {
 	if a, ok := r.settings.Addr().Interface().(Aliased); ok {
 		return cmp.Or(a.Aliases()[path], path)
@@ -22,7 +22,8 @@ func (r *Reading) canonicalKey(path string) string {
 // keyLocation is a key and the place at which it was set.
 type keyLocation struct{ key, location string }
 
-// resolveTyped is [Reading.canonicalKey] for a path that the user has typed at a place. Messages will repeat that path.
+// resolveTyped is [Reading.canonicalKey], but also remembers the alias that the user typed at a location, so that
+// messages can repeat it.
 func (r *Reading) resolveTyped(path, location string) string {
 	key := r.canonicalKey(path)
 	if key == path {
@@ -36,7 +37,7 @@ func (r *Reading) resolveTyped(path, location string) string {
 	return key
 }
 
-// aliasBelow returns the key that is meant by a path that only ends in an alias, or "".
+// aliasBelow returns path with an alias at its end replaced by the alias's key, or "" if it ends in no alias.
 func (r *Reading) aliasBelow(path string) string {
 	for rest, more := path, true; more; _, rest, more = strings.Cut(rest, ".") {
 		if key := r.canonicalKey(rest); key != rest {

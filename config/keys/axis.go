@@ -21,7 +21,7 @@ type Assignment struct {
 	node   ast.Node // the value in a document
 }
 
-// Assign returns the assignment of a YAML text to a key. from names its origin in messages.
+// Assign returns the assignment of a YAML text to a key. The parameter from names its origin in messages.
 func Assign(from, key, text string) Assignment {
 	return Assignment{
 		Key:    withoutBrackets(key),
@@ -30,13 +30,13 @@ func Assign(from, key, text string) Assignment {
 	}
 }
 
-// As returns the assignment of a text with another kind of origin than [Argument].
+// As returns a copy of an assignment from [Assign] whose origin has the given kind instead of [Argument].
 func (a Assignment) As(kind Kind) Assignment {
 	a.source.kind = kind
 	return a
 }
 
-// File returns the document that the assignment stands in, or "".
+// File returns the name of the file that contains the assignment, or "" for an argument.
 func (a *Assignment) File() string {
 	if a.source.isArgument {
 		return ""
@@ -44,7 +44,8 @@ func (a *Assignment) File() string {
 	return a.source.name
 }
 
-// Apply applies an assignment as an argument, wherever it was written. It returns the key's usual name.
+// Apply applies an assignment with the precedence of an argument, even if it comes from a file. It returns the key,
+// with an alias resolved.
 func (r *Reading) Apply(a Assignment) (path string) {
 	path = r.canonicalKey(a.Key)
 	if a.node == nil {
@@ -150,10 +151,7 @@ func (a *Axis) add(location, label string, assignment Assignment) error {
 
 	for n := from; n <= to; n++ {
 		text := strconv.FormatInt(n, 10)
-		a.Values = append(a.Values, Value{
-			text,
-			[]Assignment{Assign(location, a.Name, text).As(Varied)},
-		})
+		a.Values = append(a.Values, Value{text, []Assignment{Assign(location, a.Name, text).As(Varied)}})
 	}
 	return nil
 }
@@ -198,14 +196,15 @@ func (a *Axis) addNodes(src *valueSource, nodes ...ast.Node) error {
 		if text, ok := n.(*ast.StringNode); ok {
 			label = text.Value
 		}
-		if err := a.add(src.nodeLocation(n), label, Assignment{Key: withoutBrackets(a.Name), source: *src, node: n}); err != nil {
+		if err := a.add(src.nodeLocation(n), label,
+			Assignment{Key: withoutBrackets(a.Name), source: *src, node: n}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// gridWords stand between a key and its values in the grids of other tools.
+// gridWords are the keys that other tools' grid files put between a setting and its values.
 var gridWords = strings.Fields("values value choices options list range min max from to start stop step")
 
 func (a *Axis) addVariants(src *valueSource, variants ast.Node) error {
@@ -215,7 +214,8 @@ func (a *Axis) addVariants(src *valueSource, variants ast.Node) error {
 		if !isMapping(n) {
 			key := joinPath(a.Name, variant.Label)
 			variedKey := key
-			if slices.Contains(gridWords, variant.Label) && !strings.HasSuffix(a.Name, "scaling") { // which has the keys min and max
+			// A scaling section really has the keys min and max.
+			if slices.Contains(gridWords, variant.Label) && !strings.HasSuffix(a.Name, "scaling") {
 				variedKey = a.Name
 			}
 			return newProblem(src.nodeLocation(e.Key), key,

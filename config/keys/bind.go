@@ -59,7 +59,8 @@ func (r *Reading) bind(src valueSource, n ast.Node, v reflect.Value, path string
 		if !setScalar(n, v) && !setWithUnit(n, v, unit) {
 			r.addProblem(origin, path, typeMismatch(n, unit.Want))
 		}
-	case v.Kind() == reflect.String && strings.HasSuffix(path, ".gpu") && !isNull && n.Type() == ast.IntegerType: // such as 4090
+	// YAML reads a GPU name such as 4090 as an integer.
+	case v.Kind() == reflect.String && strings.HasSuffix(path, ".gpu") && !isNull && n.Type() == ast.IntegerType:
 		v.SetString(n.GetToken().Value)
 	default:
 		if !setScalar(n, v) {
@@ -68,12 +69,13 @@ func (r *Reading) bind(src valueSource, n ast.Node, v reflect.Value, path string
 	}
 }
 
-// typeMismatch is the problem of a value of the wrong type.
+// typeMismatch returns the error for a value of the wrong type, given a description of the valid values.
 func typeMismatch(n ast.Node, valid string) *usererr.Error {
 	return usererr.Invalid(usererr.This, usererr.Words("%s", describeNode(n)), valid)
 }
 
-// scalarMismatch is [typeMismatch] for a single value. It explains those that look as if they had the right type.
+// scalarMismatch is [typeMismatch] for a single value. It adds a hint if the value only looks as if it had the right
+// type, as a quoted number does.
 func scalarMismatch(n ast.Node, t reflect.Type, path string) *usererr.Error {
 	message := typeMismatch(n, describeType(t))
 	if _, isScalar := n.(ast.ScalarNode); !isScalar || n.Type() == ast.NullType {
@@ -101,13 +103,13 @@ func scalarMismatch(n ast.Node, t reflect.Type, path string) *usererr.Error {
 	return message
 }
 
-// undeclaredKeyError is the problem of a value in a section whose keys a flag of the same name would declare.
+// undeclaredKeyError returns the error for a key in a section such as policy, whose keys must be declared by the
+// program that the flag of the same name starts.
 func undeclaredKeyError(section string) *usererr.Error {
 	return usererr.Needs(usererr.This, "a program that declares it").
 		Remedy("Add --%s COMMAND, or remove the setting. In Go, register a %[1]s with Parameters.", section)
 }
 
-// bindListOrWord sets a [setting.ListOrWord].
 func (r *Reading) bindListOrWord(src valueSource, n ast.Node, v setting.ListOrWord, path string) {
 	list, word, isWord := v.Alternatives()
 	text, isText := textOf(n)
@@ -150,11 +152,7 @@ func (r *Reading) bindSection(src valueSource, n ast.Node, v reflect.Value, path
 		key, location := keyText(e), src.nodeLocation(e.Key)
 		canonicalPath := r.resolveTyped(joinPath(path, key), src.nodeLocation(e.Value))
 		if first, twice := src.seenKeys[canonicalPath]; twice {
-			r.addProblem(
-				src.origin(e.Key),
-				joinPath(path, key),
-				duplicateKeyError(joinPath(path, key), first),
-			)
+			r.addProblem(src.origin(e.Key), joinPath(path, key), duplicateKeyError(joinPath(path, key), first))
 			continue
 		}
 		src.seenKeys[canonicalPath] = keyLocation{joinPath(path, key), location}
@@ -204,7 +202,8 @@ func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Er
 		}
 	}
 
-	mainKeys := []string{"backend", "mode", "policy", "gpu", "path"} // a lone value is most likely meant for one of these
+	// A lone value is most likely meant for one of these keys.
+	mainKeys := []string{"backend", "mode", "policy", "gpu", "path"}
 	for _, name := range append(mainKeys, keyNames(section)...) {
 		if value, _ := findField(section, name); value.IsValid() && !isSection(value.Type()) {
 			return message.Remedy("Set a key inside it, such as %s.", withBrackets(joinPath(path, name)))
@@ -280,7 +279,6 @@ func excerpt(text string) string {
 	return text
 }
 
-// followAliases follows anchors and aliases to their value.
 func (s *valueSource) followAliases(n ast.Node) (ast.Node, *usererr.Error) {
 	for range 8 { // limits chains of aliases
 		switch t := n.(type) {
@@ -320,7 +318,6 @@ func (a anchorVisitor) Visit(n ast.Node) ast.Visitor {
 	return a
 }
 
-// isMapping reports whether a node has keys.
 func isMapping(n ast.Node) bool {
 	switch n.(type) {
 	case *ast.MappingNode, *ast.MappingValueNode:

@@ -26,9 +26,9 @@ type Document struct {
 
 // Parse parses a file that has at most one document. name appears in messages.
 //
-// It uses goccy/go-yaml, whose syntax errors name the token with its line and column. Those of
-// go.yaml.in/yaml are only a text with a line. Package manifest needs that other library, to read files
-// as Kubernetes does and to edit them at exact columns, so neither can do both jobs.
+// It uses goccy/go-yaml, whose syntax errors name the token with its line and column. The errors of go.yaml.in/yaml
+// give only a message and a line. Package manifest needs go.yaml.in/yaml, to read files as Kubernetes does and to edit
+// them at exact columns, so neither library can do both jobs.
 func Parse(name string, text []byte) (*Document, error) {
 	doc := &Document{source: valueSource{name: name, dir: input.Dir(name), kind: File}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
@@ -68,8 +68,8 @@ func secondDocument(docs []*ast.DocumentNode) *token.Token {
 	return nil
 }
 
-// afterEmptyDocument returns the start of a non-empty document after the empty one at t, where the parser
-// stops.
+// afterEmptyDocument returns the start of a non-empty document after the empty one at t, or nil. It scans the tokens,
+// because the parser stops at an empty document.
 func afterEmptyDocument(t *token.Token) *token.Token {
 	begin := t
 	for t = t.Next; t != nil; t = t.Next {
@@ -171,7 +171,6 @@ func (s *valueSource) origin(n ast.Node) Origin {
 	return Origin{At: s.nodeLocation(n), Dir: s.dir, Kind: s.kind}
 }
 
-// nodeLocation returns the location of a node.
 func (s *valueSource) nodeLocation(n ast.Node) string {
 	if n == nil || n.GetToken() == nil {
 		return s.name
@@ -183,7 +182,7 @@ func (s *valueSource) nodeLocation(n ast.Node) string {
 	return s.tokenLocation(t)
 }
 
-// tokenLocation returns the location of a token. Positions inside an argument are left out.
+// tokenLocation returns file:line:column, or only the source's name for an argument or an unknown position.
 func (s *valueSource) tokenLocation(t *token.Token) string {
 	if s.isArgument || t == nil || t.Position == nil {
 		return s.name
@@ -194,8 +193,7 @@ func (s *valueSource) tokenLocation(t *token.Token) string {
 // fileSyntaxProblem is [valueSource.syntaxProblem], but speaks of JSON if the file is JSON, as a run.json is.
 func (s *valueSource) fileSyntaxProblem(text []byte, err error) *Problem {
 	problem := s.syntaxProblem(err)
-	isJSON := strings.HasSuffix(s.name, ".json") &&
-		bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
+	isJSON := strings.HasSuffix(s.name, ".json") && bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
 	if _, isSyntax := err.(yaml.Error); !isSyntax || !isJSON {
 		return problem
 	}

@@ -13,10 +13,10 @@ import (
 type structField struct {
 	key      string
 	tag      reflect.StructTag
-	likePath string
+	likePath string   // see [Key].Like
 	enum     []string // nil: any value
 	typ      reflect.Type
-	index    []int // in the struct
+	index    []int // for FieldByIndex
 }
 
 // fieldsByType holds the result of fieldsOf for each type.
@@ -38,13 +38,7 @@ func fieldsOf(t reflect.Type) (fields []structField) {
 				fields = append(fields, f)
 			}
 		case key != "" && key != "-":
-			f := structField{
-				key:      key,
-				tag:      sf.Tag,
-				likePath: sf.Tag.Get("like"),
-				typ:      sf.Type,
-				index:    []int{i},
-			}
+			f := structField{key: key, tag: sf.Tag, likePath: sf.Tag.Get("like"), typ: sf.Type, index: []int{i}}
 			if enum, ok := sf.Tag.Lookup("enum"); ok {
 				f.enum = strings.Split(enum, ",")
 			}
@@ -149,8 +143,9 @@ type Key struct {
 	Keys    []Key // child keys of a section or list item, in order
 	// Like is the path of another section with the same keys. Keys is nil then.
 	Like string
-	// Tag has the parts of Doc: doc, the condition under which the key applies in when, and what an unset key
-	// means in null or empty. A section that is like another and has no doc overrides that one.
+	// Tag holds the parts of Doc: "doc" is the description, "when" is the condition under which the key applies, and
+	// "null" or "empty" says what an unset key means. A section with a Like and without "doc" overrides the section
+	// that Like names.
 	Tag reflect.StructTag
 }
 

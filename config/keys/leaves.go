@@ -26,7 +26,7 @@ func (r *Reading) Leaves() (leaves []Leaf) {
 
 		leavesBefore := len(leaves)
 		if !eachChild(v, func(name string, v reflect.Value) { walk(joinPath(path, name), v) }) {
-			value, _ := json.Marshal(v.Interface()) // a value that JSON cannot hold is invalid, and is reported as such
+			value, _ := json.Marshal(v.Interface()) // validation reports a value that JSON cannot hold
 			leaves = append(leaves, Leaf{path, value})
 		} else if len(leaves) == leavesBefore && v.Kind() == reflect.Pointer {
 			leaves = append(leaves, Leaf{path, json.RawMessage("{}")})
@@ -37,7 +37,7 @@ func (r *Reading) Leaves() (leaves []Leaf) {
 }
 
 var (
-	// plainText matches JSON strings that need no quotes in YAML, unless they are yamlKeyword.
+	// plainText matches JSON strings that need no quotes in YAML, unless they also match yamlKeyword.
 	plainText   = regexp.MustCompile(`^"[A-Za-z][\w./-]*"$`)
 	yamlKeyword = regexp.MustCompile(`(?i)^"(null|true|false|yes|no|on|off|y|n)"$`)
 )

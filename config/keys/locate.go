@@ -28,7 +28,8 @@ func (r *Reading) Locate(e *setting.Error) *Problem {
 	return problem
 }
 
-// addProblem records the problem of a key that cannot be set from an origin. The message calls the key [usererr.This].
+// addProblem records that a value from origin cannot be assigned to key. The message refers to the key as
+// [usererr.This].
 func (r *Reading) addProblem(origin Origin, key string, message *usererr.Error) {
 	if key == "" {
 		r.problems = append(r.problems, newProblem(origin.At, key, message))
@@ -38,7 +39,8 @@ func (r *Reading) addProblem(origin Origin, key string, message *usererr.Error) 
 		r.problemOf(origin, key, r.nameAt(origin, key), true, message.ForSetting(key)))
 }
 
-// problemOf names the settings in the message about a key. It looks the names up at once, since the reading may go on.
+// problemOf builds the problem about a key, and calls each setting in the message by the name that the user knows. It
+// looks the names up immediately, because later inputs may change the origins.
 func (r *Reading) problemOf(
 	origin Origin, key string, name usererr.Name, isGiven bool, message *usererr.Error,
 ) *Problem {
@@ -60,8 +62,8 @@ func (r *Reading) problemOf(
 		return mentionedName
 	})
 
-	// A key that the statement leaves out stands before it, unless a flag set it, which is in sight on the command line.
-	// A key that a search has set is left out too, since the user never gave it.
+	// If the message does not mention the key, prefix it with the key. Skip that if a flag set the key, since the user
+	// sees the flag on the command line, or if a search set it, since the user never gave it.
 	mentionedKeys := message.MentionedKeys()
 	mentionsKey := slices.Contains(mentionedKeys, key)
 	mentionsPart := slices.ContainsFunc(mentionedKeys, func(other string) bool { return isBelow(other, key) })
@@ -81,7 +83,7 @@ func (r *Reading) problemOf(
 	return problem
 }
 
-// nameOf returns the name under which the user gave a key, or else can give it.
+// nameOf returns the name by which the user set a key or, if the key is not set, the name by which to set it.
 func (r *Reading) nameOf(key string) (name usererr.Name, isGiven bool) {
 	origin, isSet := r.Written(key)
 	if isSet && !r.isClearedBy(origin, key) {
@@ -93,7 +95,8 @@ func (r *Reading) nameOf(key string) (name usererr.Name, isGiven bool) {
 	return name, false
 }
 
-// isClearedBy reports whether the flag of another key has only emptied this one, as --users does with the rate.
+// isClearedBy reports whether the origin is another key's flag that merely cleared this key, as --users clears the
+// rate.
 func (r *Reading) isClearedBy(origin Origin, key string) bool {
 	if origin.Kind != Flag || isKeyValueFlag(origin.At) || tunable.IsFlagForKey(origin.At, key) {
 		return false
@@ -102,7 +105,8 @@ func (r *Reading) isClearedBy(origin Origin, key string) bool {
 	return !exists || value.IsZero()
 }
 
-// settableName calls a key by its path, and sets it by its flag if the command has one.
+// settableName returns a name whose text is the key's path. Its Setter is the command's flag for the key, or else
+// --set.
 func (r *Reading) settableName(key string) usererr.Name {
 	name := usererr.Name{Text: withBrackets(key), Setter: "--set " + key + "="}
 	if flag := r.Flags[key]; flag != "" {
@@ -112,7 +116,8 @@ func (r *Reading) settableName(key string) usererr.Name {
 	return name
 }
 
-// nameAt returns the name of a key that was set at an origin. Its setter overrides or replaces that origin.
+// nameAt returns the name of a key that was set at an origin. The name's Setter is an argument that overrides or
+// replaces the value from that origin.
 func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 	name := r.settableName(key)
 	typedKey := cmp.Or(r.typedAliases[keyLocation{key, origin.At}], key)

@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// Inherit copies each key that is not set under path from common to own. Both must point to structs
-// of the same type. With argumentsWin, a command-line value under commonPath also overrides a file's
-// value under path.
+// Inherit copies each key that is not set under path from the struct common to the struct target. Both must be pointers
+// to the same type. With argumentsWin, a command-line value under commonPath also overrides a file's value under path.
 func (r *Reading) Inherit(path, commonPath string, target, common any, argumentsWin bool) {
 	keeps := func(key string) bool {
 		o, written := r.Written(path + key)
@@ -44,7 +43,7 @@ func (r *Reading) Written(path string) (Origin, bool) {
 	return r.firstOriginBelow(path)
 }
 
-// Mentions reports whether the user set a key or anything below it.
+// Mentions reports whether any input set a key or anything below it.
 func (r *Reading) Mentions(path string) bool {
 	_, ok := r.Written(path)
 	return ok
@@ -92,7 +91,7 @@ func (r *Reading) Fork(into any) *Reading {
 	}
 }
 
-// Reads reports whether r decodes into the struct that into points to.
+// Reads reports whether the argument points to the struct that r decodes into.
 func (r *Reading) Reads(into any) bool { return r.settings.Addr().Interface() == into }
 
 // Mark records that a key was set at o, and forgets the keys below it. An origin with a folder is a [File].
@@ -108,10 +107,9 @@ func (r *Reading) Forget(path string) {
 	maps.DeleteFunc(r.originsByKey, func(key string, _ Origin) bool { return Within(key, path) })
 }
 
-// overridesFile reports whether the origin ranks above a file.
 func (o Origin) overridesFile() bool { return o.Kind != File && o.Kind != Described }
 
-// Overrides lists the keys that were set by what ranks above a file, in no order.
+// Overrides lists, in no order, the keys set by inputs that rank above a file: all kinds but [File] and [Described].
 func (r *Reading) Overrides() (paths []string) {
 	for path, o := range r.originsByKey {
 		if o.overridesFile() {
@@ -121,8 +119,8 @@ func (r *Reading) Overrides() (paths []string) {
 	return paths
 }
 
-// Unmentioned lists the keys of a section that were not set. A section of which nothing was set
-// stands for all of its keys, and one that is null has none.
+// Unmentioned lists the keys of a section that were not set. A section in which nothing was set is listed by its own
+// path instead of its keys. The result is empty if the section at path is null.
 func (r *Reading) Unmentioned(path string) (paths []string) {
 	var walk func(path string, v reflect.Value)
 	walk = func(path string, v reflect.Value) {

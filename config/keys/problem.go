@@ -23,7 +23,7 @@ type Problem struct {
 // Unwrap returns the cause of the setting's error, or nil.
 func (p *Problem) Unwrap() error { return p.cause }
 
-// newProblem returns the problem whose message stands after a place, which may be "".
+// newProblem returns a problem whose message is prefixed with a location, which may be "".
 func newProblem(location, key string, message *usererr.Error) *Problem {
 	return &Problem{
 		At:      location,

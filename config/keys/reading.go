@@ -46,15 +46,15 @@ const (
 	Code      Kind = iota // a field that was assigned, or a consequence of another input
 	File                  // a configuration or a run.json
 	Argument              // key=value
-	Flag                  // a flag that stands for the key
+	Flag                  // a shorthand flag for the key
 	Server                // a server's command line or a deployment
 	Described             // a correction or a server's report, which rank below a file
 	Varied                // a value of an [Axis]
 	Searched              // the choice of a search
 )
 
-// Read starts decoding into a struct that holds its defaults. planned, which may be nil, identifies
-// reserved keys that are not implemented.
+// Read starts decoding into a struct that holds its defaults. isReserved, which may be nil, identifies reserved keys
+// that are not implemented.
 func Read(into any, isReserved func(path string) bool) *Reading {
 	if isReserved == nil {
 		isReserved = func(string) bool { return false }
@@ -184,7 +184,7 @@ func (r *Reading) fieldToSet(src valueSource, path string) (v reflect.Value, ok 
 	return v, true
 }
 
-// childToSet returns the child of v named part. path is the path of v.
+// childToSet returns the key or item of v that part names, or records a problem. The path is that of v.
 func (r *Reading) childToSet(src valueSource, v reflect.Value, path, part string) (next reflect.Value, ok bool) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -224,8 +224,7 @@ func (r *Reading) itemToSet(src valueSource, list reflect.Value, path, number st
 		return v, false
 	}
 
-	grown := reflect.MakeSlice(list.Type(),
-		max(n+1, list.Len()), max(n+1, list.Len()))
+	grown := reflect.MakeSlice(list.Type(), max(n+1, list.Len()), max(n+1, list.Len()))
 	reflect.Copy(grown, list)
 	list.Set(grown)
 	return list.Index(n), true
@@ -273,7 +272,7 @@ func (r *Reading) Origin(path string) (o Origin, ok bool) {
 	return o, false
 }
 
-// Wrote reports whether the user set exactly this key.
+// Wrote reports whether any input set exactly this key.
 func (r *Reading) Wrote(path string) bool {
 	_, ok := r.originsByKey[path]
 	return ok
@@ -317,7 +316,8 @@ func (r *Reading) addUnknownKey(origin Origin, section reflect.Value, path, key 
 	r.problems = append(r.problems, problem)
 }
 
-// A remedy lists up to maxListedKeys in full, or without a guess as many as fit in two lines. Otherwise it refers to the help.
+// A remedy lists a section's keys if there are at most maxListedKeys, or if no key was guessed and the list fits in
+// maxListLength bytes, about two lines. Otherwise it refers to the help.
 const (
 	maxListedKeys = 9
 	maxListLength = 200
@@ -334,16 +334,14 @@ func (r *Reading) keysRemedy(section reflect.Value, path string, hasGuess bool) 
 	switch {
 	case len(names) == 0:
 		return fmt.Sprintf("Remove it, since there are no keys %s.", where)
-	case r.Help == nil ||
-		len(names) <= maxListedKeys ||
-		(!hasGuess && len(usererr.Or(names)) <= maxListLength):
+	case r.Help == nil || len(names) <= maxListedKeys || (!hasGuess && len(usererr.Or(names)) <= maxListLength):
 		return fmt.Sprintf("Use one of the keys %s: %s.", where, usererr.Or(names))
 	}
 	return fmt.Sprintf("To list the keys %s, run: %s", where, r.Help(path))
 }
 
-// suggestKey finds the key of a flag of that name, a synonym, a key of the same name in another section, or a similar
-// key.
+// suggestKey guesses what an unknown key was meant to be, or returns "". It considers aliases, flags of that name,
+// synonyms, keys of the same name in other sections, and typos.
 func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
 	if other := r.aliasBelow(joinPath(path, key)); other != "" {
 		return withBrackets(other)

@@ -141,7 +141,7 @@ func floatOf(n ast.Node) (float64, bool) {
 	return 0, false
 }
 
-// wholeNumber matches a whole number with leading zeros or a fraction of zeros.
+// wholeNumber matches a whole number, which may have leading zeros or a fraction of zeros.
 var wholeNumber = regexp.MustCompile(`^([-+]?\d[\d_]*)(\.0*)?$`)
 
 // asDecimal reads 010 and 10.0 as the integer 10. The parser follows YAML 1.1, where

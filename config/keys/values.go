@@ -82,8 +82,8 @@ func eachChild(v reflect.Value, visit func(name string, v reflect.Value)) bool {
 	return false
 }
 
-// Diff lists the keys of the settings struct after whose values differ from those in before. A
-// section or list item that before lacks is listed, and then all keys in it.
+// Diff lists the keys whose values differ between two settings structs. It visits only the keys of the second. A
+// section or list item that the first lacks is listed itself, followed by all keys in it.
 func Diff(before, after any) (paths []string) {
 	var walk func(path string, a, b reflect.Value)
 	walk = func(path string, a, b reflect.Value) {
@@ -106,7 +106,7 @@ func Diff(before, after any) (paths []string) {
 	return paths
 }
 
-// Within reports whether a key is section or lies below it.
+// Within reports whether key equals section or lies below it.
 func Within(key, section string) bool {
 	rest, ok := strings.CutPrefix(key, section)
 	return ok && (rest == "" || rest[0] == '.')

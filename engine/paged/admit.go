@@ -6,12 +6,13 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// Admission starts waiting requests with the budget and blocks that the running ones have left. Each failed attempt
-// also sets waiting.headBlocked, which promises that the attempt will keep failing until a running request leaves.
-// Decode passes can then advance in bulk without looking at the queue. If the next pass might admit the request,
+// Admission starts waiting requests with the budget and blocks that the running ones have left. A failed attempt also
+// updates waiting.headBlocked. If true, the flag promises that the attempt will keep failing until a running request
+// leaves, so decode passes can advance in bulk without looking at the queue. If the next pass might admit the request,
 // headBlocked must be false.
 
-// numAdmissible counts the requests that are ready for admission.
+// numAdmissible counts the requests that admission can try: queued, loaded from a lower tier, or received from a
+// prefill pool.
 func (r *Rank) numAdmissible() int {
 	return r.waiting.len() + len(r.tierLoads.ready) + len(r.handoffs.received)
 }
@@ -19,8 +20,8 @@ func (r *Rank) numAdmissible() int {
 // admitWaiting starts waiting requests in order until one does not fit (the second loop of vLLM's Scheduler.schedule;
 // docs/design/schedulers.md 4).
 //
-// A request comes by one of four ways: admitHead, admitWithHistory, admitLoaded or admitReceived. Each asks
-// firstChunkLen and ends in startRunning, so a rule for all admissions belongs in those two.
+// Four functions admit a request: admitHead, admitWithHistory, admitLoaded and admitReceived. A rule for all admissions
+// belongs in firstChunkLen or startRunning, which all four call.
 func (r *Rank) admitWaiting(st *stepState, fx *engine.Effects) {
 	st.numRunningChunks = len(st.chunks)
 	if r.tierLoads.lower != nil {
@@ -60,7 +61,7 @@ func (r *Rank) admitNext(st *stepState, fx *engine.Effects) bool {
 	case r.reservesSingly && len(r.handoffs.pending) > 0: // AISimulate: hand-offs without blocks hold up the queue
 		r.waiting.headBlocked = true
 		return false
-	case r.tokensOnCompletion && r.spec.skipIfInFlight(r.waiting.head(), r.passesDone): // preempted, with a pass still in flight
+	case r.tokensOnCompletion && r.spec.skipIfInFlight(r.waiting.head(), r.passesDone): // preempted, pass in flight
 		st.skippedSlots = append(st.skippedSlots, r.waiting.pop())
 		return !r.reservesSingly // under AISimulate's rules, received prompts wait behind this request
 	case r.rejectsInPass && r.rejectUnservableHead(st): // AISimulate rejects in the scheduler, not in the front end
@@ -69,7 +70,7 @@ func (r *Rank) admitNext(st *stepState, fx *engine.Effects) bool {
 	return r.admitHead(st, fx)
 }
 
-// rejectUnservableHead rejects the head of the queue if it can never be served.
+// rejectUnservableHead rejects the head of the queue if it can never be served, and returns true if it did so.
 func (r *Rank) rejectUnservableHead(st *stepState) bool {
 	slot := r.waiting.head()
 	req := r.requests[slot]
@@ -83,11 +84,13 @@ func (r *Rank) rejectUnservableHead(st *stepState) bool {
 }
 
 // admitHead tries to admit the head of the queue, or starts its load if a lower tier has more of its prefix than the
-// pool. It reports whether admission goes on.
+// pool. It returns false if admission ends for this step.
 func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 	slot := r.waiting.head()
 	req := r.requests[slot]
-	hasHistory := req.historyLen > 0 && r.prefixCaching && !req.admittedBefore // a part of its prompt was cached before the run
+
+	// A request's history is the part of its prompt that was cached before the run.
+	hasHistory := req.historyLen > 0 && r.prefixCaching && !req.admittedBefore
 	if hasHistory && r.admitWithHistory(slot, st, fx) {
 		return true
 	}
@@ -95,15 +98,15 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 	// Look up the prefix in the pool, and then ask the lower tiers for the blocks that follow.
 	hit, maxHitBlocks := r.kv.lookUp(req)
 	if poolBlocks := hit.tokens / r.blockSize; r.tierLoads.lower != nil && maxHitBlocks > poolBlocks {
-		tierBlocks := r.tierLoads.lower.Find(
-			req.row, req.lease.Words, poolBlocks, min(maxHitBlocks, int32(len(req.lease.Words))))
+		tierBlocks := r.tierLoads.lower.Find(req.row, req.lease.Words,
+			poolBlocks, min(maxHitBlocks, int32(len(req.lease.Words))))
 		r.kv.markJunction(req, r.tierLoads.lower) // matters only with sliding windows or Mamba states
 		if r.kv.usableTokens(poolBlocks+tierBlocks) > hit.tokens {
 			return r.beginLoad(slot, hit, poolBlocks+tierBlocks, st, fx)
 		}
 	}
 
-	// The draft model needs the last block of the hit recomputed.
+	// Under some rule sets, the last block of the hit is recomputed for the draft model.
 	if r.dropsHitBlock && hit.Blocks > 0 && req.numOutputs < req.maxOutputs {
 		hit = r.kv.lookUpFull(req, hit.Blocks-1, r.nextPass)
 	}
@@ -134,7 +137,8 @@ func (r *Rank) admitHead(st *stepState, fx *engine.Effects) bool {
 }
 
 // admitWithHistory admits a request whose first tokens were cached before the simulation began (Request.History), as if
-// they had been loaded in no time. It returns false if the request does not fit, or the hit in the pool is as long.
+// they had been loaded in no time. It returns false if the request does not fit, or if its hit in the pool already
+// covers these tokens.
 func (r *Rank) admitWithHistory(slot int32, st *stepState, fx *engine.Effects) bool {
 	req := r.requests[slot]
 	cached := r.kv.usableTokens(min(req.historyLen, req.promptLen-1) / r.blockSize)
@@ -168,7 +172,7 @@ func (r *Rank) sameChunkNextPass(st *stepState) bool {
 
 // blockShortfall returns how many blocks are missing for req to take its hit and newBlocks more; 0 or less means that
 // req fits. The hit's evictable (Idle) blocks count as demand, because availableBlocks includes them until req takes
-// them. The blocks that are promised to loading requests are off limits. fullSequence is as in [Rank.requiredBlocks].
+// them. The blocks that are owed to loading requests are off limits. fullSequence is as in [Rank.requiredBlocks].
 func (r *Rank) blockShortfall(req *request, hit cacheHit, newBlocks int32, fullSequence bool) int32 {
 	return r.requiredBlocks(req, hit.tokens, hit.Blocks, newBlocks, fullSequence) +
 		hit.Idle + r.kv.owedToLoads - r.kv.availableBlocks()
@@ -185,13 +189,13 @@ func (r *Rank) staysShort(req *request, hit cacheHit, st *stepState) bool {
 		return true
 	}
 
-	// With sliding windows or Mamba states, running requests also return blocks. How many is bounded only while all of
-	// them decode.
+	// With sliding windows or Mamba states, running requests also free blocks. The number of freed blocks has a known
+	// bound only while all running requests decode.
 	return r.reserveFullISL && st.onlyDecodes() && h.staysShort(r.blockShortfall(req, hit, 0, true), hit)
 }
 
-// requiredBlocks returns how many blocks must be available to admit req, which has the given computed tokens
-// and blocks, with newBlocks more. If fullSequence is set, all its known tokens must fit
+// requiredBlocks returns how many blocks must be available to admit req and allocate newBlocks for it. computed and
+// heldBlocks count the tokens and blocks that req already has. If fullSequence is set, all its known tokens must fit
 // (full_sequence_must_fit and the watermark in vLLM's allocate_slots).
 func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int32, fullSequence bool) int32 {
 	if r.reservesOutput { // TensorRT-LLM's guaranteed_no_evict: all outputs must fit, the others' too
@@ -199,7 +203,8 @@ func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int3
 	}
 
 	// A request thrashes if it preempts itself again without a new token. Transfers and loads free their blocks only as
-	// time advances, so it would loop through passes of zero duration. It must therefore have room for its next token.
+	// time advances, so such a request would loop through passes of zero duration. Its admission therefore requires
+	// room for its next token.
 	inTransit := r.handoffs.numIncoming()+len(r.handoffs.outgoing)+r.tierLoads.count > 0
 	if req.thrashes && inTransit {
 		nextPassTokens := r.peakTokens(req.numTokens(), min(1+r.numDrafts, req.maxOutputs-req.numOutputs))
@@ -215,7 +220,8 @@ func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int3
 	return newBlocks
 }
 
-// startRunning admits a request and schedules chunkLen tokens after its cached ones. Its blocks are allocated.
+// startRunning admits a request and schedules chunkLen tokens after its cached ones. Its blocks must be allocated
+// already.
 func (r *Rank) startRunning(slot int32, cached, chunkLen int32, st *stepState, fx *engine.Effects) {
 	req := r.requests[slot]
 	r.appendRunning(slot)
@@ -249,7 +255,7 @@ func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (chunkLe
 		return 0, false
 	}
 
-	// Dummy drafts give such a request the same length as the other decodes.
+	// Dummy drafts give a request with one token left the same length as the other decodes.
 	if r.tokensOnCompletion && uncached == 1 {
 		uncached += r.batch.paddingDrafts(cached, st)
 		if uncached > st.budgetLeft {
@@ -268,7 +274,8 @@ func (r *Rank) firstChunkLen(req *request, cached int32, st *stepState) (chunkLe
 		}
 	}
 
-	chunkLen = r.kv.alignChunk(req, cached, min(chunkLen, st.budgetLeft)) // a chunk may have to end where a Mamba state is cached
+	// A chunk may have to end where a Mamba state is cached.
+	chunkLen = r.kv.alignChunk(req, cached, min(chunkLen, st.budgetLeft))
 	return chunkLen, chunkLen > 0 || uncached == 0
 }
 
@@ -313,7 +320,7 @@ func (r *Rank) beginLoad(slot int32, hit cacheHit, endBlock int32, st *stepState
 	return true
 }
 
-// admitLoaded tries to admit the first request that has loaded.
+// admitLoaded tries to admit the request whose load from a lower tier finished first.
 func (r *Rank) admitLoaded(st *stepState, fx *engine.Effects) bool {
 	slot := r.tierLoads.ready[0]
 	req := r.requests[slot]
@@ -324,9 +331,8 @@ func (r *Rank) admitLoaded(st *stepState, fx *engine.Effects) bool {
 	}
 
 	newBlocks := r.kv.blocksToAllocate(req, req.numComputed, chunkLen)
-	if r.requiredBlocks(req, req.numComputed, req.reservedBlocks, newBlocks, r.reserveFullISL) >
-		r.kv.availableBlocks() {
-		// The shortage lasts if the demand is for all known tokens, and running requests return no blocks.
+	if r.requiredBlocks(req, req.numComputed, req.reservedBlocks, newBlocks, r.reserveFullISL) > r.kv.availableBlocks() {
+		// The shortage lasts if the demand is for all known tokens, and running requests free no blocks.
 		r.waiting.headBlocked = r.reserveFullISL && r.kv.onlyGrows()
 		return false
 	}

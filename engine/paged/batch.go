@@ -25,8 +25,8 @@ type batch struct {
 }
 
 // joinDecodeSet adds a running request to the decode set, starting at pass p+1. By then, all its known tokens except
-// the newest are computed. req.numComputed and req.numOutputs then stand still, and later values follow from
-// req.joinPass.
+// the newest are computed. While it is a member, req.numComputed and req.numOutputs are not updated; their current
+// values are derived from req.joinPass.
 func (b *batch) joinDecodeSet(slot int32, p int) {
 	req := b.requests[slot]
 	req.state = stateDecoding
@@ -41,7 +41,7 @@ func (b *batch) joinDecodeSet(slot int32, p int) {
 	if int64(req.numTokens()) < b.latencyWindow {       // it has yet to fill the latency model's sliding window
 		b.decodeSet.belowWindow = append(b.decodeSet.belowWindow, passEntry{req.originPass(), req.runningOrder, slot})
 	}
-	b.decodeSet.byLastPass.push(passEntry{req.lastDecodePass(), req.runningOrder, slot}) // to find the member that finishes first
+	b.decodeSet.byLastPass.push(passEntry{req.lastDecodePass(), req.runningOrder, slot})
 
 	// A partial request gets only the budget that the decodes ahead of it leave, so it keeps their count.
 	for _, otherSlot := range b.partials {
@@ -102,7 +102,6 @@ func (b *batch) addPartial(slot int32) {
 	}
 }
 
-// removePartial removes a request from partials, if present.
 func (b *batch) removePartial(slot int32) {
 	if !b.requests[slot].inPartials {
 		return
@@ -157,10 +156,10 @@ func (b *batch) scheduleChunk(slot int32, n int32, st *stepState) {
 	st.chunks = append(st.chunks, chunk{slot: slot, tokens: n, offset: req.numComputed})
 	req.numComputed += n
 	req.lastWasDecoded = false
-	if b.tokensOnCompletion { // under speculation or in a pipeline
+	if b.tokensOnCompletion { // under vLLM's speculation, in a pipeline, or at a depth above 2
 		// Any tokens beyond the known ones and those in flight are drafts.
-		st.chunks[len(st.chunks)-1].numDrafts = max(
-			0, req.numComputed-req.numTokens()-b.spec.bySlot[slot].tokensInFlight)
+		st.chunks[len(st.chunks)-1].numDrafts =
+			max(0, req.numComputed-req.numTokens()-b.spec.bySlot[slot].tokensInFlight)
 	}
 	b.kv.registerScheduled(req, n)
 }

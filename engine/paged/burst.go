@@ -27,11 +27,10 @@ func (r *Rank) reserveBursts(st *stepState, fx *engine.Effects) {
 		}
 	}
 
-	for st.spareBlocks = r.batch.burstBlocks(st); st.spareBlocks >
-		r.kv.availableBlocks(); st.spareBlocks = r.batch.burstBlocks(st) {
+	for st.spareBlocks = r.batch.burstBlocks(st); st.spareBlocks > r.kv.availableBlocks(); st.spareBlocks = r.batch.burstBlocks(st) {
 		victim := r.pickVictim()
 		if i := slices.IndexFunc(st.chunks, func(ch chunk) bool { return ch.slot == victim }); i >= 0 {
-			st.wastedChunks = append(st.wastedChunks, st.chunks[i]) // the pass still pays for the victim's prefill
+			st.wastedChunks = append(st.wastedChunks, st.chunks[i]) // the victim's prefill still takes time
 		}
 		r.preempt(victim, st, fx)
 	}
@@ -43,8 +42,7 @@ func (r *Rank) reserveBursts(st *stepState, fx *engine.Effects) {
 func (b *batch) burstBlocks(st *stepState) (n int32) {
 	for _, ch := range st.chunks {
 		if req := b.requests[ch.slot]; req.yieldsToken() {
-			n += b.kv.blocksToAllocate(req, req.numComputed,
-				min(1+ch.numDrafts, req.maxOutputs-req.numOutputs))
+			n += b.kv.blocksToAllocate(req, req.numComputed, min(1+ch.numDrafts, req.maxOutputs-req.numOutputs))
 		}
 	}
 	return n

@@ -34,8 +34,8 @@ func (e passEntry) before(other passEntry) bool {
 	return e.pass < other.pass || (e.pass == other.pass && e.runningOrder < other.runningOrder)
 }
 
-// refersTo reports whether req, the request in the entry's slot, still decodes in the admission for which the entry was
-// made.
+// refersTo reports whether the entry still describes req, the request now in its slot: req is decoding, and has not
+// been admitted again since the entry was made.
 func (e passEntry) refersTo(req *request) bool {
 	return req.state == stateDecoding && req.runningOrder == e.runningOrder
 }
@@ -55,14 +55,9 @@ func (d *decodeSet) pushOrigin(slot int32) {
 		}
 	}
 
-	d.byOrigin.push(passEntry{
-		d.table.requests[slot].originPass(),
-		d.table.requests[slot].runningOrder,
-		slot,
-	})
+	d.byOrigin.push(passEntry{d.table.requests[slot].originPass(), d.table.requests[slot].runningOrder, slot})
 }
 
-// isValidOrigin reports whether an entry of byOrigin is still valid.
 func (d *decodeSet) isValidOrigin(e passEntry) bool {
 	req := d.table.requests[e.slot]
 	return e.refersTo(req) && req.originPass() == e.pass
@@ -80,7 +75,8 @@ func (d *decodeSet) maxLen() int64 {
 }
 
 // sumWindows fills in the tokens that the sliding-window layers read in a pass of all members: a whole window each,
-// less what the members in belowWindow lack. It returns the passes until the next member fills its window.
+// less what the members in belowWindow lack. It drops the members with a full window from belowWindow, and returns the
+// number of passes until the next member fills its window.
 func (d *decodeSet) sumWindows(cost *latency.Pass) (passes int) {
 	passes = math.MaxInt
 	cost.WindowDecodes = int64(d.count) * cost.Window

@@ -44,29 +44,28 @@
 //
 // # How a request is preempted
 //
-// [Rank.Schedule] first serves the running requests. If budget and blocks suffice for all, serveAtOnce
-// does so from the sums. Otherwise walkRunning serves them in order of admission. When one lacks blocks, makeRoom
-// preempts victims, by default the last running request, until it fits or is the victim itself. preempt
-// returns the victim's tokens to the budget, frees its blocks and requeues it. The victim keeps its output,
-// unless it is a prefill for a hand-off, which starts over.
-// Its full blocks stay cached until they are evicted, so it may hit them when it is admitted again, and it
-// recomputes the rest. A step that preempts admits no request.
+// [Rank.Schedule] first serves the running requests. If budget and blocks suffice for all, serveAtOnce does so from the
+// sums. Otherwise walkRunning serves them in order of admission, which is called a walk. When a request lacks blocks,
+// makeRoom preempts victims, by default the last running request, until the request fits or is the victim itself.
+// preempt returns the victim's tokens to the budget, frees its blocks and requeues it. The victim keeps its output,
+// unless it is a prefill for a hand-off, which starts over. Its full blocks stay cached until they are evicted, so it
+// may hit them when it is admitted again, and it recomputes the rest. A step that preempts admits no request.
 //
 // # How a run of decode passes advances at once
 //
-// If all running requests are in the decode set and the queue cannot move, the next passes differ only in
-// their context lengths. [Rank.Stretch] counts them up to the first end of a request or shortage of blocks,
-// and cluster/plan.go predicts their times. [Rank.Skip] commits some of them: it adds to the pass number and the sums,
-// and allocates their blocks from the demand by pass number modulo the block size. Passes whose tokens are sampled
-// cannot be planned ahead, and run as steady rounds instead (rounds.go).
+// If all running requests are in the decode set and the queue cannot move, the next passes differ only in their context
+// lengths. [Rank.Stretch] counts these passes until a request ends or blocks run short, and cluster/plan.go predicts
+// their times. [Rank.Skip] commits some of the passes: it advances the pass number and the sums, and allocates blocks
+// from a table of the demand by pass number modulo the block size. Passes under speculation or in a pipeline cannot be
+// planned ahead, and run as steady rounds instead (rounds.go).
 //
 // # How a host hit is loaded
 //
-// admitHead looks up the prefix in the pool, and asks [engine.Lower] for the blocks after it. If there are
-// any and all known tokens fit, beginLoad allocates blocks for them and takes the request off the queue.
-// Admission goes on behind it. The blocks that it will need for the rest of its prompt are owed to it, and
-// the waiting queue may not take them. When the transfer ends, cluster/tiers_load.go reports it with Loaded,
-// which caches the blocks. admitLoaded then starts the request ahead of the waiting queue.
+// admitHead looks up the prefix in the pool, and asks [engine.Lower] for the blocks that follow. If a lower tier has
+// any and all known tokens fit, beginLoad allocates blocks for the load and takes the request off the queue. Admission
+// continues with the next request. Waiting requests may not take the blocks that the loading request will need for the
+// rest of its prompt (kvManager.owedToLoads). When the transfer ends, cluster/tiers_load.go calls Loaded, which caches
+// the blocks. admitLoaded then starts the request ahead of the waiting queue.
 //
 // # Where an admission rule goes
 //

@@ -59,7 +59,7 @@ func (r *Rank) applyOutcome(outcome *passOutcome, fx *engine.Effects) {
 	}
 }
 
-// finish ends a request that got its last token in a pass.
+// finish ends a request that got its last token in the given pass.
 func (r *Rank) finish(slot int32, pass int, fx *engine.Effects) {
 	req := r.requests[slot]
 	req.flushTokens(fx)

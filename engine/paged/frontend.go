@@ -74,8 +74,8 @@ func (f *frontEnd) oversizedReason(tokens int32) string {
 	return ""
 }
 
-// maxOutputs returns how many tokens a request may generate: the requested number, cut to max_model_len and, under
-// TensorRT-LLM (truncatesOutput), to what the whole pool holds beside the prompt.
+// maxOutputs returns how many tokens a request may generate: the requested number, capped so that prompt and output fit
+// max_model_len and, under TensorRT-LLM (truncatesOutput), the whole pool.
 func (f *frontEnd) maxOutputs(call *engine.Request) int32 {
 	n := call.MaxTokens
 	if f.maxModelLen > 0 {

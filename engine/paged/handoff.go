@@ -133,7 +133,7 @@ func (h *handoffs) Activate(row int32, fx *engine.Effects) {
 	h.reserveBetweenPasses(fx)
 }
 
-// nextReceived returns the received prompt to admit before the head of the queue, or none.
+// nextReceived returns the slot of the received prompt to admit before the head of the queue, or noSlot.
 func (h *handoffs) nextReceived() int32 {
 	switch {
 	case len(h.received) == 0:
@@ -156,14 +156,13 @@ func (h *handoffs) requeue(slot int32) {
 	}
 }
 
-// leaveSharedQueue removes a request from the shared queue, if present.
 func (h *handoffs) leaveSharedQueue(req *request) {
 	if req.reserveOrder > 0 {
 		h.removeRow(&h.sharedQueue, req.row)
 	}
 }
 
-// cancel undoes enqueue.
+// cancel drops an incoming request, whether it is pending, receiving or received.
 func (h *handoffs) cancel(req *request) {
 	h.headBlocked = false
 	if _, ok := h.removeRow(&h.pending, req.row); ok {
@@ -180,8 +179,7 @@ func (h *handoffs) cancel(req *request) {
 // outputs. guaranteed_no_evict keeps that many free.
 func (h *handoffs) promisedBlocks(p int) (n int32) {
 	add := func(req *request) {
-		n += h.kv.blocksFor(req.promptLen+req.maxOutputs) -
-			h.kv.heldBlocks(req, req.computedAt(p))
+		n += h.kv.blocksFor(req.promptLen+req.maxOutputs) - h.kv.heldBlocks(req, req.computedAt(p))
 	}
 	for slot := h.running.head; slot != noSlot; slot = h.requests[slot].next {
 		add(h.requests[slot])

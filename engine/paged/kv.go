@@ -15,7 +15,8 @@ type kvManager struct {
 	blockCache
 	kvCoordinator
 	// registerStep is how many tokens a request must have beyond request.registeredTokens before registerKnown can
-	// cache another block. It lets callers skip that call. It is 0 for a hybrid model, which is always asked.
+	// cache another block. With fewer tokens, callers skip the call. It is 0 for a hybrid model, so that they never
+	// skip it.
 	registerStep int32
 	// owedToLoads counts the blocks that loading requests still need for their known tokens. Keeping them free
 	// prevents a deadlock between loads (vLLM _inflight_prefill_reserved_blocks).
@@ -54,16 +55,14 @@ func newKVManager(s *engine.Settings, r rules, requests *requestTable) *kvManage
 	return m
 }
 
-// Longest returns the tokens of the longest request for which one rank has the blocks.
+// Longest returns the length, in tokens, of the longest request that fits into the KV cache of one rank.
 func Longest(s *engine.Settings) int {
 	m := newKVManager(s, rulesOf(s), nil)
-	return sort.Search(math.MaxInt32, func(tokens int) bool {
-		return m.peakBlocks(int32(tokens+1)) > m.totalBlocks()
-	})
+	return sort.Search(math.MaxInt32, func(tokens int) bool { return m.peakBlocks(int32(tokens+1)) > m.totalBlocks() })
 }
 
-// Holds returns how many decoding requests with a prompt fit into the KV cache of a rank, if each has computed
-// so many tokens and they share none.
+// Holds returns how many decoding requests fit into the KV cache of a rank if they share no blocks. The argument prompt
+// is the prompt length of each request, and tokens is its number of computed tokens.
 func Holds(s *engine.Settings, prompt, tokens int) int {
 	m := newKVManager(s, rulesOf(s), nil)
 	return int(m.totalBlocks()) / m.decodingBlocks(prompt, tokens)
@@ -82,8 +81,8 @@ func (c *blockCache) blocksFor(n int32) int32 {
 	return int32((uint32(n) + uint32(c.blockSize) - 1) / uint32(c.blockSize))
 }
 
-// heldBlocks returns how many blocks a running request holds when n of its tokens are computed: those that the tokens
-// need, or req.reservedBlocks if it has set more aside for a load, a transfer or drafts.
+// heldBlocks returns how many blocks a running request holds when n of its tokens are computed: enough for these
+// tokens, or req.reservedBlocks if more have been set aside for a load, a transfer or drafts.
 func (c *blockCache) heldBlocks(req *request, n int32) int32 {
 	if int64(n) <= int64(req.reservedBlocks)*int64(c.blockSize) {
 		return req.reservedBlocks
@@ -91,7 +90,8 @@ func (c *blockCache) heldBlocks(req *request, n int32) int32 {
 	return c.blocksFor(n)
 }
 
-// withLookahead returns how many KV slots a request needs when n tokens are computed, with those of the draft model.
+// withLookahead returns how many KV slots a request needs when n tokens are computed, including the draft model's
+// slots.
 func (c *blockCache) withLookahead(n int32) int32 {
 	if c.lookahead > 0 && c.maxModelLen > 0 {
 		return min(n+c.lookahead, c.maxModelLen)
@@ -105,7 +105,7 @@ func (c *blockCache) outgrowsReserved(req *request, n int32) bool {
 }
 
 // tokensBeforeShortage returns how many more tokens each of n running requests is sure to get blocks for. It divides
-// the available blocks evenly, and keeps one in each KV cache group as a margin.
+// the available blocks evenly, and keeps back one block per request and KV cache group as a margin.
 func (m *kvManager) tokensBeforeShortage(n int) int64 {
 	tokens, groups := m.steadyGrowth()
 	return int64(int(m.availableBlocks())/(n*groups)-1) * int64(tokens)
@@ -130,7 +130,7 @@ func (m *kvManager) lookUp(req *request) (hit cacheHit, maxHitBlocks int32) {
 	return m.longestHit(req, maxHitBlocks)
 }
 
-// residentPrefixLen returns how many tokens of a prompt a request would find between passes.
+// residentPrefixLen returns the prefix cache hit, in tokens, that a prompt would get between passes.
 func (m *kvManager) residentPrefixLen(prompt *token.Seq) int {
 	return m.residentTokens(m.hasher.blockHashes(nil, prompt), prompt.Len()-1)
 }

@@ -2,8 +2,8 @@ package paged
 
 import "github.com/reprise-sim/reprise/engine"
 
-// kvCoordinator keeps the blocks of requests (vLLM KVCacheCoordinator). It is a [unitaryCoordinator] if all layers are
-// full attention, and a [hybridCoordinator] for a model with windows or states.
+// kvCoordinator manages the blocks of requests (vLLM KVCacheCoordinator). It is a [unitaryCoordinator] if all layers
+// are full attention, and a [hybridCoordinator] for a model with sliding windows or Mamba states.
 type kvCoordinator interface {
 	blockLookup
 	blockDemand
@@ -30,18 +30,19 @@ type blockLookup interface {
 type blockDemand interface {
 	// blocksToAllocate returns how many more blocks a request needs to compute n more tokens.
 	blocksToAllocate(req *request, computed, n int32) int32
-	// fullSequenceDemand returns how many more blocks a request with the given computed tokens and blocks must be
-	// able to get for all its known tokens.
+	// fullSequenceDemand returns how many more blocks a request must be able to get for all its known tokens. computed
+	// and heldBlocks count the tokens and blocks that it already has.
 	fullSequenceDemand(req *request, computed, heldBlocks int32) int32
 	// peakBlocks returns how many blocks a request of the given length can hold at once.
 	peakBlocks(tokens int32) int32
-	// decodingBlocks returns how many blocks a decoding request holds when so many tokens are computed.
+	// decodingBlocks returns how many blocks a decoding request holds, given its prompt length and its computed tokens.
 	decodingBlocks(promptLen, computed int) int
 	// blocksToReceive returns how many blocks a request holds after blockAllocation.reserve with the same positions.
 	blocksToReceive(from, to int32) int32
-	// steadyGrowth bounds the growth of a decoding request: within so many tokens, it takes at most so many blocks.
+	// steadyGrowth bounds the growth of a decoding request: it takes at most the returned number of blocks while it
+	// generates the returned number of tokens.
 	steadyGrowth() (tokens, blocks int)
-	// onlyGrows reports whether running requests never return blocks, so that their blocks follow from their lengths.
+	// onlyGrows reports whether running requests never free blocks, so that their blocks follow from their lengths.
 	onlyGrows() bool
 }
 
@@ -59,14 +60,14 @@ type blockAllocation interface {
 	// compute tokens [from, to). The KV of the earlier tokens will come from a load or a transfer.
 	reserve(req *request, hit cacheHit, from, to int32)
 	unreserve(req *request)
-	shareCachedBlocks(req *request, blocks int32) // swaps a loading request's private blocks for cached ones; see [tierLoads.Share]
+	// shareCachedBlocks swaps a loading request's private blocks for cached ones; see [tierLoads.Share].
+	shareCachedBlocks(req *request, blocks int32)
 	// removeSkippedBlocks releases the blocks that a running request no longer needs, such as those
 	// before its window (vLLM remove_skipped_blocks).
 	removeSkippedBlocks(req *request)
-	// free releases the blocks that a request holds at the start of pass heldAt (vLLM KVCacheManager.free).
-	// Its full blocks stay cached. Those that were not registered yet are reported as stored by pass
-	// storedIn. A request that leaves early gives the last completed pass, so that the report does not wait
-	// for a pass in flight.
+	// free releases the blocks that a request holds at the start of pass heldAt (vLLM KVCacheManager.free). Its full
+	// blocks stay cached. Blocks that were not registered yet are reported as stored by pass storedIn. For a request
+	// that leaves early, storedIn is the last completed pass, so that the report does not wait for a pass in flight.
 	free(req *request, why freeReason, heldAt, storedIn int)
 }
 
@@ -85,11 +86,12 @@ type decodeAllocation interface {
 	leaveDecodeSet(req *request, p int) // it stops decoding at the start of pass p
 	// decodeDemand returns how many blocks the decoding requests take in the next pass.
 	decodeDemand() int32
-	// allocateForAll gives all decoding requests the blocks for their next token, and each request partials[i] those
-	// for wants[i] tokens. It calls compute for each of the latter. need is the total number of blocks.
+	// allocateForAll gives all decoding requests the blocks for their next token, and each request partials[i] the
+	// blocks for chunkLens[i] tokens. It calls schedule for each chunk that is not empty. need is the total number of
+	// blocks.
 	allocateForAll(need int32, partials, chunkLens []int32, schedule func(slot, n int32))
-	// allocateRound gives the outcomes' requests the blocks for n more tokens each, in one allocation. took says
-	// whether any block was needed. If ok is false, nothing was done and the caller must allocate for each request.
+	// allocateRound gives the outcomes' requests the blocks for n more tokens each, in one allocation. tookBlocks is
+	// true if any block was needed. If ok is false, nothing was done and the caller must allocate for each request.
 	allocateRound(outcomes []passOutcome, n int32) (tookBlocks, ok bool)
 	// allocateStretch allocates the blocks of the next n passes, which only decode. members is the decode set's size.
 	allocateStretch(n, members int)
@@ -108,10 +110,10 @@ type blockCaching interface {
 	registerKnown(req *request, n int32, pass int)
 	// registerScheduled caches the n tokens that a request computes in the next pass.
 	registerScheduled(req *request, n int32)
-	// registerLoaded caches what a load has brought, up to req.numComputed. That may be less than was reserved, so
-	// req.reservedBlocks may fall.
+	// registerLoaded caches the tokens that a load has delivered, up to req.numComputed. They may need fewer blocks
+	// than were reserved, so req.reservedBlocks may fall.
 	registerLoaded(req *request)
-	watchEvictions() // reports evictions to the block log from now on
+	watchEvictions() // reports evictions to the blockEventLog from now on
 
 	// Each of these matters to one coordinator only.
 	registerPending(pass, order int)                  // catches up on decoded blocks; see [unitaryCoordinator.registerPending]

@@ -38,7 +38,7 @@ func (m *kvManager) enableEvents(on bool) {
 	m.watchEvictions()
 }
 
-// flushEvents emits all pending block events.
+// flushEvents emits the pending evictions, and the queued events of the passes that have completed.
 func (m *kvManager) flushEvents(fx *engine.Effects) {
 	m.registerPending(m.nextPass-1, afterAllRunning)
 	m.pool.Settle() // the pool evicts lazily
@@ -92,7 +92,7 @@ func (l *blockEventLog) dropEvicted(hashes []uint64, lo, hi int32) {
 	}
 }
 
-// emitStored emits the Stored events of completed passes.
+// emitStored emits the Stored and Resumable events of completed passes.
 func (l *blockEventLog) emitStored(fx *engine.Effects) {
 	if !l.enabled {
 		return

@@ -8,7 +8,7 @@ type blockHasher struct {
 	blockSize       int32
 	hashesNextToken bool // a block's hash includes the token after it (vLLM 0.35 with a draft model)
 
-	arena   []uint64 // unused rest of the array from which allocHashes cuts
+	arena   []uint64 // unused rest of the backing array that allocHashes hands out
 	scratch token.Scratch
 }
 
@@ -42,8 +42,7 @@ func (h *blockHasher) hashBlocks(req *request, minBlocks int32) {
 	}
 
 	if numHashed := int32(len(req.lease.Words)); numHashed < minBlocks {
-		uniqueHashes := token.Stream(uint64(req.row)*2+1, int(minBlocks*h.blockSize)).
-			Words(nil, int(h.blockSize))
+		uniqueHashes := token.Stream(uint64(req.row)*2+1, int(minBlocks*h.blockSize)).Words(nil, int(h.blockSize))
 		req.lease.Words = append(req.lease.Words, uniqueHashes[numHashed:minBlocks]...)
 	}
 }

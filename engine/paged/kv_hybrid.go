@@ -73,7 +73,8 @@ func (*hybridCoordinator) allocateRound([]passOutcome, int32) (tookBlocks, ok bo
 	return false, false
 }
 
-// tablesOf returns the tables of a request, which it opens at the first call.
+// tablesOf returns the tables of a request. The first call creates them and, with prefix caching, hashes the request's
+// blocks.
 func (h *hybridCoordinator) tablesOf(req *request) *kvcache.Table {
 	if req.tables != nil {
 		return &req.tables.Table
@@ -90,8 +91,7 @@ func (h *hybridCoordinator) tablesOf(req *request) *kvcache.Table {
 	if h.prefixCaching {
 		numPublic = h.hasher.hashAllBlocks(req, h.groups.Retains())
 	}
-	h.groups.Open(&req.tables.Table, req.lease.Words, numPublic,
-		int(req.promptLen), req.outputSeq != nil)
+	h.groups.Open(&req.tables.Table, req.lease.Words, numPublic, int(req.promptLen), req.outputSeq != nil)
 	return &req.tables.Table
 }
 
@@ -116,7 +116,8 @@ func (h *hybridCoordinator) lookUpFull(req *request, limit int32, _ int) cacheHi
 	return toCacheHit(h.groups.FindFull(h.tablesOf(req), int(limit*h.blockSize)))
 }
 
-// hitKeptByLoad keeps only the blocks of full attention. The load brings the windows and states for its own end.
+// hitKeptByLoad keeps only the blocks of full attention. The load supplies the windows and states for the position at
+// which it ends.
 func (h *hybridCoordinator) hitKeptByLoad(req *request, hit cacheHit) cacheHit {
 	return h.lookUpFull(req, hit.tokens/h.blockSize, h.nextPass)
 }
@@ -144,10 +145,7 @@ func (h *hybridCoordinator) blocksToAllocate(req *request, computed, n int32) in
 }
 
 func (h *hybridCoordinator) fullSequenceDemand(req *request, computed, _ int32) int32 {
-	return int32(h.groups.WholeDemand(
-		&req.tables.Table,
-		req.kvChunk(computed, req.numTokens()-computed),
-	))
+	return int32(h.groups.WholeDemand(&req.tables.Table, req.kvChunk(computed, req.numTokens()-computed)))
 }
 
 func (h *hybridCoordinator) peakBlocks(tokens int32) int32 {
@@ -157,15 +155,16 @@ func (h *hybridCoordinator) peakBlocks(tokens int32) int32 {
 func (h *hybridCoordinator) decodingBlocks(promptLen, computed int) int {
 	return h.groups.Decoding(promptLen, computed)
 }
+
 func (h *hybridCoordinator) steadyGrowth() (tokens, blocks int) { return h.groups.Steady() }
 
 func (h *hybridCoordinator) blocksToReceive(from, to int32) int32 {
 	return int32(h.groups.Receiving(int(from), int(to)))
 }
 
-// staysShort reports whether a waiting request that lacks shortfall blocks will still lack some until a running request
-// leaves. It assumes the best case: evictions lower the demand by all of hit.looseBlocks, and every running request
-// returns all the window and state blocks that it can.
+// staysShort reports whether a waiting request will keep lacking blocks until a running request leaves. shortfall is
+// the number of blocks that it lacks now. The test assumes the best case: evictions lower the demand by all of
+// hit.looseBlocks, and every running request frees all the window and state blocks that it can.
 func (h *hybridCoordinator) staysShort(shortfall int32, hit cacheHit) bool {
 	shortfall -= hit.looseBlocks
 	for slot := h.running.head; slot != noSlot && shortfall > 0; slot = h.requests[slot].next {
@@ -174,8 +173,8 @@ func (h *hybridCoordinator) staysShort(shortfall int32, hit cacheHit) bool {
 	return shortfall > 0
 }
 
-// alignChunk shortens a chunk of n tokens so that recurrent states can be cached. It may leave nothing
-// (vLLM _mamba_block_aligned_split).
+// alignChunk shortens a chunk of n tokens so that recurrent states can be cached. The result may be 0 (vLLM
+// _mamba_block_aligned_split).
 func (h *hybridCoordinator) alignChunk(req *request, computed, n int32) int32 {
 	if n == 0 || req.state == stateDecoding {
 		return n
@@ -277,9 +276,11 @@ func (h *hybridCoordinator) registerGroups(req *request, n int, pass int) {
 func (h *hybridCoordinator) register(req *request, n int32, pass int) {
 	h.registerGroups(req, int(n), pass)
 }
+
 func (h *hybridCoordinator) registerKnown(req *request, n int32, pass int) {
 	h.registerGroups(req, int(n), pass)
 }
+
 func (*hybridCoordinator) registerPending(_, _ int) {}
 
 func (h *hybridCoordinator) registerScheduled(req *request, n int32) {

@@ -2,9 +2,9 @@ package paged
 
 import "slices"
 
-// With sliding windows or Mamba states, decoding requests return blocks as well as take them, and the order of the two
-// decides what is evicted. Sums cannot capture that order. So a [hybridCoordinator] works out the next pass in which each
-// request's block tables change, where the request is "due", and visits it only then, in running order.
+// With sliding windows or Mamba states, decoding requests free blocks as well as take them, and the order of the two
+// decides what is evicted. Sums cannot capture that order. So a [hybridCoordinator] works out the next pass in which
+// each request's block tables change, where the request is "due", and visits it only then, in running order.
 
 func (h *hybridCoordinator) joinDecodeSet(slot int32) {
 	req := h.requests[slot]
@@ -30,8 +30,8 @@ func (h *hybridCoordinator) decode(req *request, p int) {
 	h.groups.Grow(&t.Table, req.kvChunk(computed, 1))
 	h.registerGroups(req, int(computed)+1-(p-passesDone), p) // a token in flight is not known yet
 
-	// Skip the passes in which the tables stay unchanged. While the request's last chunk is in flight, it is due in the
-	// next pass.
+	// Skip the passes in which the tables stay unchanged. But a request whose last chunk may still be in flight is due
+	// again in the next pass.
 	duePass := p + 1
 	if p > req.joinPass || h.depth == 1 {
 		duePass += h.groups.Unchanged(int(computed)+1, h.depth-1)
@@ -78,7 +78,7 @@ func (h *hybridCoordinator) decodeDemand() (blocks int32) {
 	return blocks
 }
 
-// decodeBefore serves the requests in h.dueNow that precede a place in the running list.
+// decodeBefore serves the requests in h.dueNow whose runningOrder is below the given one.
 func (h *hybridCoordinator) decodeBefore(order int) {
 	for n := len(h.dueNow); n > 0 && h.dueNow[n-1].runningOrder < order; n-- {
 		h.decode(h.dueNow[n-1], h.nextPass)
@@ -101,26 +101,22 @@ func (h *hybridCoordinator) allocateForAll(_ int32, partials, chunkLens []int32,
 }
 
 func (h *hybridCoordinator) allocateStretch(n, _ int) {
-	for req := h.nextDue(); req != nil &&
-		req.tables.duePass < h.nextPass+n; req = h.nextDue() {
+	for req := h.nextDue(); req != nil && req.tables.duePass < h.nextPass+n; req = h.nextDue() {
 		h.pool.At(req.tables.duePass)
 		h.decode(req, req.tables.duePass)
 	}
 	h.pool.At(h.nextPass + n - 1)
 }
 
-// passesBeforeShortage returns a lower bound, since it counts no returned blocks. It takes the better of two: the
-// passes for which each member's even share of the available blocks lasts, and the passes until the first request is
-// due.
+// passesBeforeShortage returns a lower bound, since it ignores the blocks that requests free. It takes the larger of
+// two counts: the passes for which the available blocks last if they are divided evenly among the members, and the
+// passes until the first request is due.
 func (h *hybridCoordinator) passesBeforeShortage(limit, members int) int {
 	if h.isBelowDepth() {
 		return 0
 	}
-	tokens, groups := h.groups.Steady() // a member takes at most groups blocks in that many tokens
-	return min(limit, max(
-		int(h.availableBlocks())/(members*groups)*tokens,
-		h.nextDue().tables.duePass-h.nextPass,
-	))
+	tokens, groups := h.groups.Steady() // in that many tokens, a member takes at most one block per KV cache group
+	return min(limit, max(int(h.availableBlocks())/(members*groups)*tokens, h.nextDue().tables.duePass-h.nextPass))
 }
 
 func (*hybridCoordinator) passesBeforeGrowth(int) int { return 0 }

@@ -99,13 +99,14 @@ func (u *unitaryCoordinator) reserve(req *request, hit cacheHit, from, to int32)
 func (u *unitaryCoordinator) unreserve(req *request) {
 	u.pool.Release(&req.lease, req.reservedBlocks, req.lease.Registered())
 }
+
 func (u *unitaryCoordinator) registerLoaded(req *request) {
 	u.pool.Register(&req.lease, req.numComputed/u.blockSize)
 }
 
 func (u *unitaryCoordinator) free(req *request, why freeReason, heldAt, storedIn int) {
 	heldBlocks := u.heldBlocks(req, req.computedAt(heldAt))
-	cachedBlocks := u.cacheableTokens(req, heldAt) / u.blockSize // those that stay in the cache
+	cachedBlocks := u.cacheableTokens(req, heldAt) / u.blockSize // these stay in the cache
 
 	// A preempted request caches its private blocks too, so that it can hit them when it resumes.
 	if why == reasonPreempted && u.prefixCaching {

@@ -6,9 +6,11 @@ package paged
 func (u *unitaryCoordinator) joinDecodeSet(slot int32) {
 	u.demandByPass[u.demandIndex(u.requests[slot])]++
 }
+
 func (u *unitaryCoordinator) leaveDecodeSet(req *request, _ int) {
 	u.demandByPass[u.demandIndex(req)]--
 }
+
 func (u *unitaryCoordinator) decodeDemand() int32 {
 	return u.demandByPass[u.nextPass%len(u.demandByPass)]
 }

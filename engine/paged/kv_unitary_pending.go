@@ -23,8 +23,8 @@ type pendingBlock struct {
 // afterAllRunning is a position after all running requests of a step.
 const afterAllRunning = math.MaxInt
 
-// registerPending registers, in order, the generated blocks that count as cached by the time the request at
-// position order is scheduled for pass.
+// registerPending registers, oldest first, the generated blocks that count as cached by a point in the schedule: when
+// the given pass reaches the request whose runningOrder equals order.
 func (u *unitaryCoordinator) registerPending(pass, order int) {
 	if u.numGrowing == 0 { // no running request has an output that others may look up
 		return
@@ -37,10 +37,7 @@ func (u *unitaryCoordinator) registerPending(pass, order int) {
 		}
 	}
 	slices.SortFunc(pending, func(a, b pendingBlock) int {
-		return cmp.Or(
-			cmp.Compare(a.pass, b.pass),
-			cmp.Compare(a.runningOrder, b.runningOrder),
-		)
+		return cmp.Or(cmp.Compare(a.pass, b.pass), cmp.Compare(a.runningOrder, b.runningOrder))
 	})
 
 	// Register each block as of the pass that cached it, and then return the pool to the current pass.
@@ -60,8 +57,9 @@ func (u *unitaryCoordinator) registerPending(pass, order int) {
 func (u *unitaryCoordinator) appendPending(pending []pendingBlock, slot int32, pass, order int) []pendingBlock {
 	req := u.requests[slot]
 	for block := req.lease.Registered(); int(block) < len(req.lease.Words); block++ {
-		fillPass := req.joinPass + int((block+1)*u.blockSize-req.numComputed) - 1 // the pass that computes the block's last token
-		if req.state != stateDecoding && fillPass >= req.joinPass {               // it stopped decoding before it filled the block
+		// fillPass is the pass that computes the block's last token.
+		fillPass := req.joinPass + int((block+1)*u.blockSize-req.numComputed) - 1
+		if req.state != stateDecoding && fillPass >= req.joinPass { // it stopped decoding before then
 			break
 		}
 
@@ -105,7 +103,7 @@ func (u *unitaryCoordinator) cacheableTokens(req *request, p int) int32 {
 	}
 
 	n := req.computedAt(p)
-	newestUnknown := u.depth > 1 && wasDecoded && lastTokenPass >= u.passesDone // the pass that samples it is still in flight
+	newestUnknown := u.depth > 1 && wasDecoded && lastTokenPass >= u.passesDone // its pass is still in flight
 	if newestUnknown {
 		n--
 	}

@@ -10,8 +10,7 @@ import (
 
 // inFlightResults holds the reportable results of passes in flight, by pass and then in running order.
 type inFlightResults struct {
-	outcomes []passOutcome
-	// promptChunks are the prompt tokens that passes in flight compute.
+	outcomes     []passOutcome
 	promptChunks []promptChunk
 }
 
@@ -24,7 +23,7 @@ type passOutcome struct {
 	hasLastToken  bool
 	isRejected    bool // the scheduler rejects the request in this pass
 
-	// The remaining fields are used only under speculation or in a pipeline, where there is no decode set.
+	// The remaining fields are used only if there is no decode set; see [rules.schedulesSingly].
 	plannedTokens             int32 // maximum new tokens; 0 if the count is already known
 	numDrafts, acceptedDrafts int32
 	burstTokens               int32 // actual new tokens
@@ -37,9 +36,9 @@ type promptChunk struct {
 	tokens int32
 }
 
-// commitPass commits the scheduled pass, as vLLM's _update_after_schedule does. It counts tokens, moves requests that
-// finish their prefill to the decode set, and takes out those that get their last token. ended reports whether any
-// request left the decode set in that way.
+// commitPass commits the scheduled pass, as vLLM's _update_after_schedule does. It counts tokens, adds the requests
+// that finish their prefill to the decode set, and removes the members that get their last token. It returns true if it
+// removed any member.
 func (b *batch) commitPass(st *stepState) (ended bool) {
 	pass := b.nextPass
 	b.nextPass++
@@ -66,7 +65,7 @@ func (b *batch) commitPass(st *stepState) (ended bool) {
 }
 
 // endDecodes removes the requests that get their last token in pass p from the decode set, and
-// reports whether there are any.
+// returns true if there were any.
 func (b *batch) endDecodes(p int) (ended bool) {
 	for ; ; ended = true {
 		endPass, ok := b.decodeSet.nextEndPass()
@@ -148,7 +147,9 @@ func (b *batch) beginTokenRun(slot int32, p int) {
 func (b *batch) NextEffect(first bool) (pass int, ok bool) {
 	for i := range b.inFlight.outcomes {
 		outcome := &b.inFlight.outcomes[i]
-		mayEnd := outcome.hasLastToken || outcome.isRejected || outcome.plannedTokens > 0 // a pass whose tokens are not sampled yet may be the last
+
+		// A pass whose tokens are not sampled yet may be the request's last.
+		mayEnd := outcome.hasLastToken || outcome.isRejected || outcome.plannedTokens > 0
 		if mayEnd || (first && outcome.hasFirstToken) {
 			return outcome.pass, true
 		}

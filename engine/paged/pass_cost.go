@@ -43,14 +43,14 @@ func (b *batch) describePass(st *stepState, p *engine.Pass) {
 	}
 }
 
-// addPrefill adds the part of a chunk that costs prefill time, and reports whether there is one.
+// addPrefill adds to cost the part of a chunk that takes prefill time. It returns false if there is no such part.
 func (b *batch) addPrefill(ch *chunk, cost *latency.Pass) bool {
 	req := b.requests[ch.slot]
 	prefillTokens := ch.tokens
 	verifiesDrafts := b.tokensOnCompletion && ch.numDrafts > 0
 	oneOutputToken := prefillTokens == 1 && ch.offset >= req.promptLen
 	switch {
-	case !b.recomputeIsPrefill: // AISimulate charges only prompt tokens, and recomputes output for free
+	case !b.recomputeIsPrefill: // AISimulate times only prompt tokens, and recomputes output in no time
 		prefillTokens = ch.promptTokens(req)
 	case req.pastPrefill, verifiesDrafts, oneOutputToken: // these are decodes that were scheduled as chunks
 		prefillTokens = 0

@@ -6,9 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// pipelineRules holds the rules of a rank with pipeline stages (docs/design/schedulers.md 11). It keeps a
-// batch in flight for each stage. The chunks of a prompt follow one another, but a request decodes
-// only when its last token has left the last stage.
+// pipelineRules holds the rules of a rank with pipeline stages (docs/design/schedulers.md 11). Such a rank keeps a
+// batch in flight for each stage. The chunks of a prompt follow one another, but a request decodes only when its
+// previous token has left the last stage.
 type pipelineRules struct {
 	numStages int // 0 or 1: no pipeline
 	// minChunkTokens: if it is not 0, the prompt tokens are cut into a chunk for each stage, of at least
@@ -32,8 +32,8 @@ func (r *rules) addStages(s *engine.Settings) {
 	}
 }
 
-// limitToOneStage limits a step to one stage's share of the decoding requests and of the prompt tokens, so that all
-// stages have work. promptTokens counts the prompt tokens of the waiting requests.
+// limitToOneStage limits a step to 1/numStages of the decoding requests and, if minChunkTokens is set, of the prompt
+// tokens, so that all stages have work. promptTokens counts the prompt tokens of the waiting and loading requests.
 func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
 	numDecoding := 0
 	for _, slot := range b.partials {
@@ -44,7 +44,7 @@ func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
 		}
 	}
 
-	// The turn goes to the first decoding requests that have no pass in flight, up to a stage's share.
+	// This pass takes the first decoding requests that have no pass in flight, up to the number for one stage.
 	st.maxDecodeOrder = math.MaxInt
 	turnsLeft := (numDecoding + b.numStages - 1) / b.numStages
 	for _, slot := range b.partials {
@@ -59,10 +59,7 @@ func (b *batch) limitToOneStage(st *stepState, promptTokens int64) {
 
 	// Under pp_microbatch_min_tokens, the budget covers only the decodes and one stage's chunk of the prompt tokens.
 	if b.minChunkTokens > 0 && promptTokens > 0 {
-		chunk := max(
-			int64(b.minChunkTokens),
-			(promptTokens+int64(b.numStages)-1)/int64(b.numStages),
-		)
+		chunk := max(int64(b.minChunkTokens), (promptTokens+int64(b.numStages)-1)/int64(b.numStages))
 		decodeTokens := int64(numDecoding) * int64(1+b.numDrafts)
 		st.budgetLeft = int32(min(int64(st.budgetLeft), chunk+decodeTokens))
 	}

@@ -27,7 +27,7 @@ func (q *fcfsQueue) len() int { return q.count }
 
 func (q *fcfsQueue) head() int32 { return q.ring[q.headIndex] }
 
-// entryAt returns a pointer to the i-th entry.
+// entryAt returns a pointer to the i-th entry from the head.
 func (q *fcfsQueue) entryAt(i int) *int32 {
 	return &q.ring[(q.headIndex+i)&(len(q.ring)-1)]
 }
@@ -88,7 +88,6 @@ type priorityQueue struct {
 	less func(a, b int32) bool
 }
 
-// priorityEntry is a request in a [priorityQueue].
 type priorityEntry struct {
 	slot  int32
 	queue *priorityQueue

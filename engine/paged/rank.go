@@ -26,7 +26,7 @@ type Rank struct {
 
 	prefillInterval int // prefill_schedule_interval, the prefill cadence; 1: off
 	numWalks        int // times that the running requests were served one by one
-	// capacityBound: the last step that could admit left requests waiting. This suspends the prefill
+	// capacityBound: requests were still waiting after the last step that allowed admission. This suspends the prefill
 	// cadence (vLLM prefill_capacity_bound).
 	capacityBound bool
 }
@@ -59,18 +59,8 @@ func New(s *engine.Settings) *Rank {
 		decodeSet:    decodeSet{table: &r.requestTable},
 	}
 	r.scheduleInStep = func(slot, n int32) { r.batch.scheduleChunk(slot, n, &r.step) }
-	r.tierLoads = tierLoads{
-		rules:        &r.rules,
-		requestTable: &r.requestTable,
-		kv:           r.kv,
-		waiting:      &r.waiting,
-	}
-	r.handoffs = handoffs{
-		rules:        &r.rules,
-		requestTable: &r.requestTable,
-		kv:           r.kv,
-		waiting:      &r.waiting,
-	}
+	r.tierLoads = tierLoads{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
+	r.handoffs = handoffs{rules: &r.rules, requestTable: &r.requestTable, kv: r.kv, waiting: &r.waiting}
 
 	if s.Speculative != nil {
 		r.Speculate(s.Speculative.NewAcceptance(0))
@@ -104,8 +94,8 @@ func (r *Rank) newRequest(call *engine.Request) int32 {
 		state: stateWaiting, prev: noSlot, next: noSlot, lastTokenPass: -1,
 	}
 
-	// A lease Grows if others may look up the output and the request will be in the decode set, which registers its
-	// generated blocks lazily. Under speculation or in a pipeline (schedulesSingly) there is no decode set.
+	// Grows is set if others may look up the output and the request will be in the decode set, which registers its
+	// generated blocks lazily.
 	req.lease.Grows = call.Output != nil && r.prefixCaching && !r.schedulesSingly()
 	if r.schedulesSingly() {
 		r.spec.initSlot(slot, call)
@@ -205,8 +195,7 @@ func (r *Rank) Secure() bool {
 	for slot := r.running.head; slot != noSlot && blocksLeft >= 0; slot = r.requests[slot].next {
 		req := r.requests[slot]
 		// Its full length includes the drafts of all passes in flight, and the KV slots of the draft model.
-		blocksLeft -= r.kv.peakBlocks(req.promptLen + req.maxOutputs +
-			int32(r.depth)*r.numDrafts + r.lookahead)
+		blocksLeft -= r.kv.peakBlocks(req.promptLen + req.maxOutputs + int32(r.depth)*r.numDrafts + r.lookahead)
 	}
 	return blocksLeft >= 0
 }

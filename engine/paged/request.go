@@ -53,7 +53,7 @@ type request struct {
 	reservedBlocks   int32 // blocks set aside for a load, a transfer or drafts, in use or not
 	registeredTokens int32 // under tokensOnCompletion: tokens whose full blocks are in the cache
 	numOutputs       int32 // tokens generated
-	joinPass         int   // pass at which it joined the decode set, or left it
+	joinPass         int   // pass at which it joined the decode set, or left the set
 	runningOrder     int   // position in the running list; increases with each admission
 	decodesAhead     int32 // if partial: members of the decode set that precede it in the running list
 	reserveOrder     int   // order of Reserve, from 1; 0 if it was submitted

@@ -40,10 +40,10 @@ type runningList struct {
 	count      int
 }
 
-// noSlot stands for no request, as at the end of a list.
+// noSlot means no request, as at the end of a list.
 const noSlot int32 = -1
 
-// appendRunning puts a request at the end of the running list, and removeRunning takes it out.
+// appendRunning puts a request at the end of the running list and gives it a new runningOrder.
 func (t *requestTable) appendRunning(slot int32) {
 	req := t.requests[slot]
 	t.lastOrder++
@@ -78,7 +78,6 @@ func (t *requestTable) removeRunning(slot int32) {
 	t.running.count--
 }
 
-// findSlot returns the slot of a request.
 func (t *requestTable) findSlot(row int32) (slot int32, ok bool) {
 	for s := range t.requests {
 		if req := t.requests[s]; req.state != stateUnused && req.row == row {

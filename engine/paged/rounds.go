@@ -71,8 +71,7 @@ func (b *batch) passesPerRequest() int {
 }
 
 // canRepeatPasses reports whether the passes in flight can be scheduled again as they are. They must cover all running
-// requests, and the budget and the cap on chunks must leave room for all of them. tokensPerPass is the tokens of one
-// request in one pass.
+// requests, and the budget and the cap on chunks must let each request compute tokensPerPass tokens in a pass.
 func (b *batch) canRepeatPasses(tokensPerPass int32) bool {
 	numRunning := b.running.count
 	depthReached := b.numStages > 1 || b.nextPass-b.passesDone == b.depth
@@ -171,7 +170,7 @@ func (r *Rank) oldestPass() []passOutcome {
 	return outcomes[:size]
 }
 
-// rotatePast makes the pass after some outcomes the oldest.
+// rotatePast advances the ring past the outcomes of the oldest pass, so that the next pass becomes the oldest.
 func (r *Rank) rotatePast(outcomes []passOutcome) {
 	r.rounds.oldestOutcome += len(outcomes)
 	if r.rounds.oldestOutcome == len(r.inFlight.outcomes) {
@@ -180,7 +179,7 @@ func (r *Rank) rotatePast(outcomes []passOutcome) {
 }
 
 // fullRound runs one round request by request; outcomes are those of the oldest pass. It describes the new pass in
-// cost, and reports whether there may be block events for [engine.Tiered.Look].
+// cost, and returns true if there may be block events for [engine.Tiered.Look].
 func (r *Rank) fullRound(outcomes []passOutcome, cost *latency.Pass, fx *engine.Effects) (mayHaveEvents bool) {
 	r.rotatePast(outcomes)
 	r.completeRound(outcomes)
@@ -214,8 +213,7 @@ func (b *batch) completeRound(outcomes []passOutcome) {
 		req := b.requests[outcome.slot]
 		draft := &b.spec.bySlot[outcome.slot]
 
-		// Under tokensOnCompletion the tokens are sampled now. Otherwise the outcome has had them since it was
-		// scheduled.
+		// Under tokensOnSchedule, the tokens were already sampled when the pass was scheduled.
 		if b.tokensOnCompletion {
 			outcome.burstTokens = 1
 			if b.numDrafts > 0 {
@@ -223,8 +221,10 @@ func (b *batch) completeRound(outcomes []passOutcome) {
 			}
 			req.numOutputs += outcome.burstTokens
 			req.outputsBeforeRun = req.numOutputs
-			req.numComputed -= outcome.plannedTokens - outcome.burstTokens                          // the rejected drafts
-			if b.registersOnUpdate && req.numTokens()-1-req.registeredTokens >= b.kv.registerStep { // a further block may be full
+			req.numComputed -= outcome.plannedTokens - outcome.burstTokens // the rejected drafts
+
+			// Skip the call unless a further block may be full.
+			if b.registersOnUpdate && req.numTokens()-1-req.registeredTokens >= b.kv.registerStep {
 				b.kv.registerKnown(req, req.numTokens()-1, b.nextPass-1)
 			}
 		}
@@ -239,7 +239,7 @@ func (b *batch) completeRound(outcomes []passOutcome) {
 }
 
 // verifyAgain schedules the outcomes' requests for another pass under tokensOnCompletion, and adds their work to cost.
-// It reports whether they may have taken blocks.
+// It returns true if the requests may have taken blocks.
 func (b *batch) verifyAgain(outcomes []passOutcome, cost *latency.Pass) (tookBlocks bool) {
 	tokensPerPass := 1 + b.numDrafts
 	kv := b.kv
@@ -254,7 +254,9 @@ func (b *batch) verifyAgain(outcomes []passOutcome, cost *latency.Pass) (tookBlo
 		}
 
 		req.numComputed += tokensPerPass
-		if tookBlocks || req.numTokens()-req.registeredTokens >= kv.registerStep { // otherwise there is nothing to reserve or cache
+
+		// Unless a block was taken or may be full, registerScheduled has nothing to reserve or cache.
+		if tookBlocks || req.numTokens()-req.registeredTokens >= kv.registerStep {
 			kv.registerScheduled(req, tokensPerPass)
 		}
 

@@ -43,7 +43,7 @@ func (b *batch) sumsMicroBatches() bool {
 	return isPlainPipeline && b.latencyWindow == 0 && b.kv.onlyGrows()
 }
 
-// microBatchRound is [Rank.Round] for a rank that sums its micro-batches. It reports whether blocks were taken.
+// microBatchRound is [Rank.Round] for a rank that sums its micro-batches. It returns true if blocks were taken.
 func (r *Rank) microBatchRound(cost *latency.Pass, fx *engine.Effects) (tookBlocks bool) {
 	rounds := &r.rounds
 	if rounds.oldestOutcome == 0 { // the ring of passes in flight has come round to its start
@@ -72,7 +72,7 @@ func (r *Rank) microBatchRound(cost *latency.Pass, fx *engine.Effects) (tookBloc
 	return false
 }
 
-// advance gives the sums one round, and describes the pass that it schedules in cost.
+// advance adds one round to the sums, and describes the newly scheduled pass in cost.
 func (mb *microBatch) advance(cost *latency.Pass) {
 	n := int64(len(mb.outcomes))
 	mb.lag++
@@ -86,7 +86,7 @@ func (mb *microBatch) advance(cost *latency.Pass) {
 	cost.DecodeLongest = mb.maxContext
 }
 
-// catchUpMicroBatch gives the requests the rounds by which they lag.
+// catchUpMicroBatch adds the mb.lag missing rounds to the counts of the micro-batch's requests.
 func (b *batch) catchUpMicroBatch(mb *microBatch) {
 	if mb.lag == 0 {
 		return

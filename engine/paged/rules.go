@@ -100,8 +100,7 @@ const (
 	leastUrgentRunning // largest (priority, arrival)
 )
 
-// peakTokens returns the most KV slots that a request with a prompt and an output limit needs to make progress when it
-// runs alone.
+// peakTokens returns the largest number of KV slots that a request needs to make progress when it runs alone.
 func (r *rules) peakTokens(promptLen, maxOutputs int32) int64 {
 	n := int64(promptLen) + int64(maxOutputs)
 	if !r.tokensOnSchedule && maxOutputs > 0 { // the last token is never computed
@@ -113,7 +112,8 @@ func (r *rules) peakTokens(promptLen, maxOutputs int32) int64 {
 	return n
 }
 
-// schedulesSingly reports whether requests are scheduled individually, outside the decode set.
+// schedulesSingly reports whether there is no decode set, so that all requests are scheduled individually. This is so
+// under speculation, in a pipeline, and at a depth above 2.
 func (r *rules) schedulesSingly() bool { return r.tokensOnSchedule || r.tokensOnCompletion }
 
 // rulesOf returns the rules of resolved settings.

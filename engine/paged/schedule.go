@@ -69,7 +69,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	}
 
 	r.batch.describePass(st, p)
-	if r.batch.commitPass(st) { // a request has got its last token, which frees a slot and blocks
+	if r.batch.commitPass(st) { // a request gets its last token, and will free its running slot and blocks
 		r.waiting.headBlocked = false
 	}
 	return engine.Decided
@@ -93,8 +93,7 @@ func (r *Rank) beginStep(throttled bool) *stepState {
 	if r.chunkCap > 0 && r.running.count+r.waiting.len() > 1 {
 		st.chunkCap = r.chunkCap
 		if r.adaptiveChunkCap {
-			st.chunkCap = max(st.chunkCap,
-				r.fairShareBudget/int32(r.running.count+r.waiting.len()))
+			st.chunkCap = max(st.chunkCap, r.fairShareBudget/int32(r.running.count+r.waiting.len()))
 		}
 	}
 	if r.numStages > 1 {
@@ -124,9 +123,9 @@ func (st *stepState) capChunk(n int32) int32 {
 	return n
 }
 
-// serveAtOnce is the fast path for running requests. If budget and blocks suffice for all of them,
-// their order does not matter and it schedules them together. Otherwise it changes nothing and
-// returns false.
+// serveAtOnce is the fast path for running requests. If budget and blocks suffice for all of them, their order does not
+// matter and it schedules them together. Otherwise it schedules nothing and returns false, and the caller must call
+// walkRunning.
 func (r *Rank) serveAtOnce(st *stepState) bool {
 	numDecodes := int32(r.decodeSet.count)
 	var neededBlocks, partialTokens int32
@@ -136,9 +135,10 @@ func (r *Rank) serveAtOnce(st *stepState) bool {
 
 	for _, slot := range r.partials {
 		req := r.requests[slot]
-		budgetAtTurn := st.budgetLeft - req.decodesAhead - partialTokens // the decodes and chunks ahead of it are served first
-		chunkLen := r.kv.alignChunk(
-			req, req.numComputed, max(0, min(r.batch.tokensWanted(slot, st), budgetAtTurn)))
+
+		// The decodes and chunks ahead of the request are served first.
+		budgetAtTurn := st.budgetLeft - req.decodesAhead - partialTokens
+		chunkLen := r.kv.alignChunk(req, req.numComputed, max(0, min(r.batch.tokensWanted(slot, st), budgetAtTurn)))
 		st.chunkLens = append(st.chunkLens, chunkLen)
 		partialTokens += chunkLen
 		neededBlocks += r.kv.blocksToAllocate(req, req.numComputed, chunkLen)

@@ -93,8 +93,7 @@ func checkTRTLLM(problems *setting.Problems, s *engine.Settings) {
 	problems.Check(s.BlockSize != 1, "block_size", s.BlockSize, "at least 2 for TensorRT-LLM")
 	policy := s.TRTLLM.CapacityPolicy
 	problems.Check(policy == "guaranteed_no_evict" || policy == maxUtilization,
-		"trtllm.capacity_scheduler_policy", policy,
-		"guaranteed_no_evict or max_utilization")
+		"trtllm.capacity_scheduler_policy", policy, "guaranteed_no_evict or max_utilization")
 
 	timeout := optional.Or(s.TRTLLM.AttentionDP.TimeoutIters, 0)
 	batching := optional.Or(s.TRTLLM.AttentionDP.BatchingWaitIters, 0)
@@ -109,7 +108,7 @@ func checkAISimulate(problems *setting.Problems, s *engine.Settings) {
 	problems.Check(mode == "lifo" || mode == "fifo", "aisimulate.preemption_mode", mode, "lifo or fifo")
 }
 
-// checkGroupCadence is for the rule sets in which only a data-parallel group has a prefill cadence.
+// checkGroupCadence rejects a prefill cadence without attention data parallelism, which some rule sets require for it.
 func checkGroupCadence(problems *setting.Problems, s *engine.Settings) {
 	if s.PrefillScheduleInterval > 1 && s.DPSize <= 1 {
 		needs := usererr.Needs(usererr.This, "attention data parallelism under the "+s.Rules+" rules").
@@ -149,12 +148,8 @@ func checkVLLM035(problems *setting.Problems, s *engine.Settings) {
 	depth := optional.Or(vllm.AsyncDepth, 2)
 	usage := optional.Or(vllm.CacheAwareThreshold, 0)
 	invalid.CheckRange(problems, "vllm.async_scheduling_depth", depth, 2, maxDepth)
-	problems.Check(
-		vllm.CacheAwareWindow >= 0,
-		"vllm.cache_aware_admission_window",
-		vllm.CacheAwareWindow,
-		"at least 0 requests",
-	)
+	problems.Check(vllm.CacheAwareWindow >= 0, "vllm.cache_aware_admission_window", vllm.CacheAwareWindow,
+		"at least 0 requests")
 	if vllm.CacheAwareWindow > 0 && !s.EnablePrefixCaching {
 		needs := usererr.Needs(usererr.This, "prefix caching").Because("the window is sorted by cached prefix").
 			Remedy("Add %s, or remove the setting.", usererr.Sibling("enable_prefix_caching").To(true))
@@ -193,22 +188,21 @@ func checkVLLM(problems *setting.Problems, s *engine.Settings) {
 	invalid.CheckFraction(problems, vllm.Watermark >= 0 && vllm.Watermark < 1,
 		"vllm.watermark", vllm.Watermark, "from 0 to below 1")
 	problems.Check(vllm.LongPrefillTokenThreshold >= 0 && vllm.LongPrefillTokenThreshold <= math.MaxInt32,
-		"vllm.long_prefill_token_threshold",
-		vllm.LongPrefillTokenThreshold, "from 0 (off) to 2,147,483,647")
+		"vllm.long_prefill_token_threshold", vllm.LongPrefillTokenThreshold, "from 0 (off) to 2,147,483,647")
 
 	if n := vllm.MaxNumActiveSeqs; n != nil && (*n < 1 || *n > s.MaxNumSeqs) {
 		problems.Add(outsideLimitError("vllm.max_num_active_seqs", *n, "max_num_seqs", s.MaxNumSeqs))
 	}
 	if n := vllm.MaxNumScheduledTokens; n != nil && (*n < 1 || *n > s.MaxNumBatchedTokens) {
-		problems.Add(outsideLimitError(
-			"vllm.max_num_scheduled_tokens", *n, "max_num_batched_tokens", s.MaxNumBatchedTokens))
+		problems.Add(outsideLimitError("vllm.max_num_scheduled_tokens", *n,
+			"max_num_batched_tokens", s.MaxNumBatchedTokens))
 	}
 	if budget := optional.Or(vllm.MaxNumScheduledTokens, s.MaxNumBatchedTokens); s.Speculative != nil {
 		problems.Check(s.Speculative.NumTokens < budget, "speculative.num_speculative_tokens", s.Speculative.NumTokens,
 			fmt.Sprintf("less than a forward pass's budget of %d tokens", budget))
 	}
 
-	if s.MaxModelLen == nil || *s.MaxModelLen < 1 { // an invalid length has its own problem
+	if s.MaxModelLen == nil || *s.MaxModelLen < 1 { // an invalid length is reported by ResolveCommon
 		return
 	}
 

@@ -36,7 +36,6 @@ func (b *batch) Speculate(a engine.Acceptance) {
 	b.spec.drafter, _ = a.(engine.Drafter)
 }
 
-// initSlot initializes the state of a new request.
 func (sp *speculationState) initSlot(slot int32, call *engine.Request) {
 	if int(slot) == len(sp.bySlot) {
 		sp.bySlot = append(sp.bySlot, draftState{})

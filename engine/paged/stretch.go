@@ -7,9 +7,7 @@ import (
 // Stretch implements [engine.Rank]. If all running requests decode and none can be admitted, passes
 // only decode until a request ends or blocks run out (docs/design/schedulers.md 10).
 func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
-	allDecode := r.decodeSet.count > 0 &&
-		len(r.partials) == 0 &&
-		r.decodeSet.count <= int(r.tokenBudget)
+	allDecode := r.decodeSet.count > 0 && len(r.partials) == 0 && r.decodeSet.count <= int(r.tokenBudget)
 	if !allDecode || r.queueMayChange() {
 		return false
 	}
@@ -17,7 +15,8 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	endPass, _ := r.decodeSet.nextEndPass()
 	limit = min(limit, endPass-r.nextPass+1)
 
-	// A request whose last token is in flight frees its slot depth passes later, which ends the stretch.
+	// A request whose last token is in flight leaves the running list r.depth passes after that token's pass, which
+	// ends the stretch.
 	if len(r.inFlight.outcomes) > 0 {
 		for i := range r.inFlight.outcomes {
 			if outcome := &r.inFlight.outcomes[i]; outcome.hasLastToken {

@@ -46,16 +46,15 @@ func (l *tierLoads) blocksNeeded(req *request) int32 {
 	return l.kv.peakBlocks(int32(l.peakTokens(req.numTokens(), min(1, req.maxOutputs))))
 }
 
-// loadingSlot returns the slot of a request that is loading.
 func (l *tierLoads) loadingSlot(row int32) int {
 	return slices.IndexFunc(l.requests, func(req *request) bool {
 		return req.state == stateLoading && req.row == row
 	})
 }
 
-// Share makes a loading request swap its own copies of its first blocks for any that have been cached meanwhile, as by
-// another request's load of the same prefix. vLLM lets such a request wait for the other load, and then hit
-// (OffloadingConnectorScheduler).
+// Share makes a loading request swap its private copies of its leading blocks for blocks that have been cached
+// meanwhile, for example by another request's load of the same prefix. In vLLM, such a request waits for the other load
+// and then hits the cache (OffloadingConnectorScheduler).
 func (l *tierLoads) Share(row, blocks int32) {
 	l.kv.shareCachedBlocks(l.requests[l.loadingSlot(row)], blocks)
 }
@@ -67,15 +66,16 @@ func (l *tierLoads) Loaded(row int32, blocks int32) {
 	req.state = stateLoaded
 	req.numComputed = l.kv.usableTokens(blocks)
 
+	// A load that ended early may free blocks, which are then owed to the request again.
 	reservedBefore := req.reservedBlocks
 	l.kv.registerLoaded(req)
-	l.kv.owedToLoads += reservedBefore - req.reservedBlocks // a load that ended early may return blocks, which it is owed again
+	l.kv.owedToLoads += reservedBefore - req.reservedBlocks
 
 	l.ready = append(l.ready, int32(slot))
 	l.waiting.headBlocked = false
 }
 
-// remove takes a request out of either state.
+// remove stops tracking a loading or loaded request, which keeps its blocks.
 func (l *tierLoads) remove(slot int32) {
 	req := l.requests[slot]
 	if i := slices.Index(l.ready, slot); i >= 0 {
@@ -86,7 +86,7 @@ func (l *tierLoads) remove(slot int32) {
 	l.waiting.promptTokens -= int64(req.promptLen)
 }
 
-// cancel undoes begin.
+// cancel drops a loading or loaded request and frees its blocks.
 func (l *tierLoads) cancel(slot int32) {
 	req := l.requests[slot]
 	if req.state == stateLoading {

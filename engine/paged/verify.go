@@ -4,15 +4,16 @@ import "slices"
 
 // Speculation as vLLM does it (Scheduler.schedule and update_from_output, AsyncScheduler):
 // drafts use the token budget, and a pass's tokens are known only when it completes.
-// Passes after it are planned as if all drafts were accepted.
+// Later passes are planned as if all drafts were accepted.
 
-// tokensToVerify returns how many tokens a running request asks for: its known tokens, those that its passes in flight
-// may yield and its next drafts, less what is computed.
+// tokensToVerify returns how many tokens a running request asks for. That is the sum of its known tokens, the tokens
+// that its passes in flight may yield and its next drafts, less its computed tokens. The chunk cap and max_model_len
+// limit the result.
 func (b *batch) tokensToVerify(slot int32, st *stepState) int32 {
 	req := b.requests[slot]
 	draft := &b.spec.bySlot[slot]
 
-	// The passes in flight end the request even if all their drafts are rejected.
+	// Schedule no more if the passes in flight will end the request even with all their drafts rejected.
 	if draft.passesInFlight > 0 && req.numOutputs+draft.passesInFlight >= draft.call.MaxTokens {
 		return 0
 	}
@@ -92,8 +93,8 @@ func (b *batch) completeVerification(outcome *passOutcome) {
 	}
 }
 
-// skipIfInFlight reports whether admission must skip a waiting request in this step, because it was preempted and one
-// of its passes is still in flight.
+// skipIfInFlight returns true if admission must skip a waiting request in this step, because it was preempted and one
+// of its passes is still in flight. It counts such a request once in numSkipped.
 func (sp *speculationState) skipIfInFlight(slot int32, passesDone int) bool {
 	draft := &sp.bySlot[slot]
 	if draft.lastPass < passesDone {

@@ -29,7 +29,7 @@ func (w *waitlist) requeue(slot int32) {
 	w.promptTokens += int64(w.table.requests[slot].promptLen)
 }
 
-// removeHead removes the head.
+// removeHead pops the head and subtracts its prompt from promptTokens.
 func (w *waitlist) removeHead() {
 	w.promptTokens -= int64(w.table.requests[w.pop()].promptLen)
 }
@@ -40,7 +40,6 @@ func (w *waitlist) withdraw(slot int32) {
 	w.promptTokens -= int64(w.table.requests[slot].promptLen)
 }
 
-// sortCandidate is a waiting request and its number of cached tokens.
 type sortCandidate struct{ slot, hitTokens int32 }
 
 // sortByCachedPrefix orders the first kv.sortWindow waiting requests by cached prefix, longest first, once KV usage

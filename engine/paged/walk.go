@@ -39,7 +39,8 @@ func (r *Rank) walkRunning(st *stepState, fx *engine.Effects) {
 	}
 }
 
-// serveRequest gives a request its tokens and returns the next one in the list.
+// serveRequest allocates blocks for chunkLen tokens of a request and schedules them. It returns the slot of the next
+// running request.
 func (r *Rank) serveRequest(slot int32, chunkLen int32, st *stepState) int32 {
 	req := r.requests[slot]
 	req.servedInWalk = r.numWalks
@@ -53,8 +54,8 @@ func (r *Rank) serveRequest(slot int32, chunkLen int32, st *stepState) int32 {
 	return req.next
 }
 
-// makeRoom preempts until the request in slot has blocks for want more tokens. If that request itself is preempted,
-// makeRoom returns false and the request that followed it.
+// makeRoom preempts until enough blocks are available for chunkLen more tokens of the request in slot. If that request
+// itself is preempted, makeRoom returns false and the slot that followed it in the running list.
 func (r *Rank) makeRoom(slot int32, chunkLen int32, st *stepState, fx *engine.Effects) (next int32, ok bool) {
 	req := r.requests[slot]
 	r.kv.removeSkippedBlocks(req)
@@ -91,7 +92,6 @@ func (r *Rank) skipAfterPreemption(slot int32, st *stepState, fx *engine.Effects
 	return slot
 }
 
-// pickVictim returns the running request to preempt.
 func (r *Rank) pickVictim() int32 {
 	switch r.victimPolicy {
 	case lastRunning:

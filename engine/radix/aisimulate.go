@@ -15,7 +15,7 @@ type aisimulatePlanner struct {
 	*Rank
 	usesLPM          bool // schedule_policy is lpm
 	prefillsDeferred bool // prefill_decode_interval held prefills back in the last plan
-	numEmptyPlans    int  // in a row
+	numEmptyPlans    int  // consecutive plans that scheduled nothing
 	inBatch          inBatchPrefixes
 	toInsert         []*request // scratch space for afterPasses
 }
@@ -61,8 +61,8 @@ func (p *aisimulatePlanner) defersAbort() bool      { return false }
 func (p *aisimulatePlanner) wake()                  {}
 func (p *aisimulatePlanner) decodeDemand(n int) int { return p.decodeGrowth(n) }
 
-// afterPrefill reports the pages of a prefill for another pool as stored. They enter the tree only when that pool
-// releases them.
+// afterPrefill reports the private pages of a prefill for another pool as stored, although they enter the tree only at
+// [Rank.Release].
 func (p *aisimulatePlanner) afterPrefill(req *request, tokens, pass int) {
 	if req.Hold {
 		p.cache.recordStored(req, req.claim.Shared(), tokens, pass)
@@ -114,10 +114,10 @@ func (p *aisimulatePlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 // maxRetries exceeds the number of steps from the initial to the lowest ratio.
 const maxRetries = 1024
 
-// retryAfterEmptyPlan reports whether to plan again after an empty plan; ratioBefore is the new-token ratio before that
-// plan. Each retry lowers the ratio, which may let a request in. Once the ratio stops falling, AISimulate gives up.
-// Reprise instead retracts the partially prefilled requests, to free pages for the last running request or else the
-// head of the queue.
+// retryAfterEmptyPlan tries to make progress after an empty plan, and returns true if the rank should plan again.
+// ratioBefore is the new-token ratio before that plan. Each retry lowers the ratio, which may let a request in. Once
+// the ratio stops falling, AISimulate gives up. Reprise instead retracts the partially prefilled requests, to free
+// pages for the one remaining running request or else the head of the queue.
 func (p *aisimulatePlanner) retryAfterEmptyPlan(ratioBefore float64, fx *engine.Effects) (changed bool) {
 	// Reserve pages for hand-offs as after any pass. In a group, the step may not be over yet.
 	if p.handoffs.reservationDue() && !p.inGroup {
@@ -152,7 +152,7 @@ func (p *aisimulatePlanner) afterStep(_, computes bool) {
 	}
 }
 
-// planDecode fills a decode batch and reports whether it had to retract requests.
+// planDecode fills a decode batch and returns true if it had to retract requests.
 func (p *aisimulatePlanner) planDecode(b *batch, fx *engine.Effects) (retracted bool) {
 	p.running = slices.DeleteFunc(p.running, func(req *request) bool {
 		if req.outputsLeft() == 0 { // a hand-off that asks for no token
@@ -184,10 +184,7 @@ func (p *aisimulatePlanner) planDecode(b *batch, fx *engine.Effects) (retracted 
 // burstDemand returns the KV slots that the running requests need if all drafts are accepted.
 func (p *aisimulatePlanner) burstDemand() (tokens int) {
 	for _, req := range p.running {
-		tokens += p.pool.Missing(
-			&req.claim,
-			req.kvLen+min(1+p.sampler.numDrafts, req.outputsLeft()),
-		)
+		tokens += p.pool.Missing(&req.claim, req.kvLen+min(1+p.sampler.numDrafts, req.outputsLeft()))
 	}
 	return tokens
 }
@@ -204,7 +201,7 @@ func (p *aisimulatePlanner) allocateOutputs(req *request, n int) {
 }
 
 // stretchLimit allows no stretch while the queue is read in every pass. It also ends a stretch before a request fills a
-// page whose insertion cannot be put off: one that another request may share, or that needs a block event.
+// page that must enter the tree at once, because another request may share the page or a block event is due for it.
 func (p *aisimulatePlanner) stretchLimit(limit int) int {
 	readsQueue := len(p.running) < p.maxRunning || p.sortsQueue()
 	if len(p.waiting) > 0 && readsQueue {

@@ -10,7 +10,8 @@ import (
 // sortsQueue reports whether the queue is sorted by longest cached prefix (lpm). A long queue stays in its order.
 func (p *aisimulatePlanner) sortsQueue() bool { return p.usesLPM && len(p.waiting) <= maxSortedQueue }
 
-// sortQueue applies the lpm policy. Its lookups leave the tree unchanged.
+// sortQueue applies the lpm policy. A request that begins with the same uncached tokens as an earlier one goes last.
+// The lookups leave the tree unchanged.
 func (p *aisimulatePlanner) sortQueue() {
 	if !p.sortsQueue() || len(p.waiting) < 2 {
 		return
@@ -19,15 +20,15 @@ func (p *aisimulatePlanner) sortQueue() {
 	clear(p.inBatch)
 	for _, req := range p.waiting {
 		req.hitLen = p.pool.Peek(req.claim.Content, req.seqLen())
-		req.deprioritized = p.inBatch.checkAndAdd(req, p.pool.Up(inBatchThreshold)) // an earlier request has the same start
+		req.deprioritized = p.inBatch.checkAndAdd(req, p.pool.Up(inBatchThreshold))
 	}
 	slices.SortStableFunc(p.waiting, func(a, b *request) int {
 		return cmp.Or(deprioritizedLast(a, b), b.hitLen-a.hitLen)
 	})
 }
 
-// planPrefill admits waiting requests in order until one does not fit. A request needs room for its chunk and, if that
-// is its last, for its output, beyond what the running requests are expected to generate.
+// planPrefill admits waiting requests in order until one does not fit. The expected outputs of the running requests are
+// set aside first. A request then needs room for its chunk and, with its last chunk, for its output.
 func (p *aisimulatePlanner) planPrefill(b *batch, fx *engine.Effects) {
 	if len(p.waiting) == 0 {
 		return
@@ -41,9 +42,7 @@ func (p *aisimulatePlanner) planPrefill(b *batch, fx *engine.Effects) {
 
 	budgetSpent := 0 // of the chunk budget
 	numSeen := 0     // requests at the front of the queue that have been handled
-	for ; numSeen < len(p.waiting) &&
-		len(p.running)+len(b.entries) < p.maxRunning &&
-		budgetSpent < p.chunkSize; numSeen++ {
+	for ; numSeen < len(p.waiting) && len(p.running)+len(b.entries) < p.maxRunning && budgetSpent < p.chunkSize; numSeen++ {
 		req := p.waiting[numSeen]
 		start := p.chunkStart(req)
 		chunkLen := req.seqLen() - start
@@ -87,8 +86,8 @@ func (p *aisimulatePlanner) chunkStart(req *request) int {
 	return p.pool.Peek(req.claim.Content, req.seqLen()-min(1, req.maxNewTokens))
 }
 
-// allocateChunk gives req the pages for n tokens from start, or starts a load instead. It returns false if neither
-// fits.
+// allocateChunk gives req the pages for tokens [start, start+n) and admits it if it is waiting, or starts a load
+// instead. It returns false if neither the chunk nor a load fits.
 func (p *aisimulatePlanner) allocateChunk(req *request, start, n int, fx *engine.Effects) bool {
 	if req.state == stateRunning {
 		return p.pool.Allocate(&req.claim, start+n)

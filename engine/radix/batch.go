@@ -16,7 +16,7 @@ type batch struct {
 	continuedTokens    int // as in [engine.Pass]
 }
 
-// batchEntry is the share of one request in a pass.
+// batchEntry is one request's part of a pass.
 type batchEntry struct {
 	*request
 	offset, tokens int32 // computes tokens [offset, offset+tokens)
@@ -85,7 +85,7 @@ type passQueue struct {
 
 func (q *passQueue) inFlight() int { return q.numScheduled - q.numDone }
 
-// newBatch returns an empty batch for the next passes. It must go to push or recycle.
+// newBatch returns an empty batch for the given number of upcoming passes. The caller must hand it to push or recycle.
 func (q *passQueue) newBatch(passes int) *batch {
 	if len(q.freeBatches) == 0 {
 		q.freeBatches = append(q.freeBatches, new(batch))
@@ -134,11 +134,7 @@ func (s *tokenSampler) lookahead() int { return 2 * (s.numDrafts + 1) }
 // number of output tokens.
 func (s *tokenSampler) addDecode(b *batch, req *request, drafts int, fx *engine.Effects) int {
 	length := req.promptLen + req.outputsPlanned
-	b.entries = append(b.entries, batchEntry{
-		request: req,
-		offset:  int32(length - 1),
-		tokens:  int32(1 + drafts),
-	})
+	b.entries = append(b.entries, batchEntry{request: req, offset: int32(length - 1), tokens: int32(1 + drafts)})
 	b.cost.AddDecode(int64(length))
 	b.cost.DecodeNew += int64(drafts)
 	req.lastPass = b.startPass

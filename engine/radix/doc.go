@@ -55,7 +55,7 @@
 //
 // # Hits in lower tiers
 //
-// A request that could be admitted locks its prefix in the tree, asks [engine.Lower] for more, and gets
-// pages for what is found (tiers.go). Pages from host memory are copied during the pass that admits it.
-// For any others it leaves the queue, and [Rank.Loaded] returns it to the front (sglang_load.go).
+// A request that could be admitted locks its prefix in the tree, asks [engine.Lower] for more, and gets pages for what
+// is found (tiers.go). Pages from host memory are copied during the pass that admits the request. For pages from any
+// other tier, the request leaves the queue, and [Rank.Loaded] returns it to the front (sglang_load.go).
 package radix

@@ -8,9 +8,9 @@ import (
 )
 
 // handoffQueues holds the requests whose KV goes to another pool or comes from one (SGLang's prefill/decode
-// disaggregation). An outgoing request is in stateHeld until its pages are released. An incoming one waits for pages
-// (reserving), for its KV (reserved), and for a running slot (prebuilt); each of these lists has the requests in the
-// state of its name.
+// disaggregation). An outgoing request is in stateHeld until its pages are released. An incoming one waits first for
+// pages (stateReserving), then for its KV (stateReserved), and then for a running slot (statePrebuilt). Each of these
+// states has a list.
 type handoffQueues struct {
 	outgoing   []*request
 	reserving  []*request // first come, first served
@@ -53,8 +53,7 @@ func (h *handoffQueues) dropGone() {
 // heldPrefixLen returns the longest prefix of c, at most limit tokens, that some outgoing request still holds.
 func (h *handoffQueues) heldPrefixLen(c *kvcache.Content, limit int) (tokens int) {
 	for _, req := range h.outgoing {
-		tokens = max(tokens,
-			c.Mismatch(&req.claim.Content.Runs, 0, min(limit, req.promptLen)))
+		tokens = max(tokens, c.Mismatch(&req.claim.Content.Runs, 0, min(limit, req.promptLen)))
 	}
 	return tokens
 }
@@ -107,8 +106,9 @@ func (r *Rank) reserveIfIdle(fx *engine.Effects) {
 	}
 }
 
-// reserveHead gives the first incoming request the pages of its prompt, if headroom tokens stay available after that.
-// The request shares whatever prefix the tree has, and needs pages only for the rest.
+// reserveHead gives the first incoming request the pages of its prompt. headroom is the number of tokens that must stay
+// available afterwards; otherwise the request keeps waiting. The request shares whatever prefix the tree has, and needs
+// pages only for the rest.
 func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 	h := &r.handoffs
 	req := h.reserving[0]

@@ -10,8 +10,9 @@ const (
 	retractSteps   = 20   // SGLANG_RETRACT_DECODE_STEPS
 )
 
-// newTokenRatio is the fraction of their remaining outputs that admission expects running requests to generate. It
-// starts at initial and falls by step with each decode pass, down to minimum. A retraction sets it anew.
+// newTokenRatio is the fraction of their remaining outputs that admission expects running requests to generate. The
+// current value starts at the initial one, and falls by one step with each decode pass until it reaches the minimum.
+// After a retraction, it is estimated anew.
 type newTokenRatio struct{ current, initial, minimum, step float64 }
 
 // newRatio returns the ratio of a new rank, which starts no higher than maxInitial.
@@ -39,7 +40,8 @@ func (r *newTokenRatio) lowerBound(n int) float64 {
 	return min(r.current, max(r.minimum, r.current-float64(float64(n+1)*r.step)))
 }
 
-// estimate sets the ratio after a retraction: the survivors' outputs so far, plus retractSteps each, over their limits.
+// estimate sets the ratio after a retraction. It divides the survivors' outputs so far, plus retractSteps each, by the
+// sum of their output limits.
 func (r *newTokenRatio) estimate(survivors []*request) {
 	generated := 0
 	requested := 1 // avoids a division by zero

@@ -51,7 +51,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 }
 
 // unblock is the last resort of a rank that has requests and nothing to compute. It drops a cancelled request, or else
-// releases the prefixes that loads have locked. It reports whether it did either.
+// releases the prefixes that loads have locked. It returns true if it did either.
 func (r *Rank) unblock(fx *engine.Effects) bool {
 	req := r.stuckRequest()
 	switch {
@@ -108,7 +108,7 @@ func (r *Rank) Complete(n int, fx *engine.Effects) {
 }
 
 // processResult applies the results of passes [b.startPass, end) (Scheduler.process_batch_result). A batch from a
-// stretch stands for many passes, and may be completed in parts.
+// stretch covers many passes, and may be completed in parts.
 func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 	pass := end - 1
 	for i := range b.entries {

@@ -16,11 +16,13 @@ type prefixCache struct {
 	pageSize int
 	passes   *passQueue
 
-	reportsEvents bool // someone listens; otherwise no page is ever hashed
+	reportsEvents bool // block events are enabled; otherwise no page is ever hashed
 	packsHashes   bool // hashes are a [token.Packed], since pages may be single tokens
 	pendingStores []pendingStore
 	evictions     []engine.BlockEvent
-	passesAhead   int // while a stretch evicts: how many passes after the next one the evictions belong to
+
+	// passesAhead is added to the next pass's number in Evicted events. It is 0 except while a stretch evicts.
+	passesAhead int
 
 	// Scratch space.
 	hasher token.Scratch
@@ -43,11 +45,7 @@ func (c *prefixCache) blockHashes(req *request) []uint64 {
 		c.hashes = req.Prompt.Pack(&c.hasher, c.hashes, c.pageSize)
 		content.Words = append([]uint64{}, c.hashes...)
 	default:
-		content.Words = req.Prompt.WordsWith(
-			&c.hasher,
-			make([]uint64, 0, req.Prompt.Len()/c.pageSize),
-			c.pageSize,
-		)
+		content.Words = req.Prompt.WordsWith(&c.hasher, make([]uint64, 0, req.Prompt.Len()/c.pageSize), c.pageSize)
 	}
 	return content.Words
 }
@@ -78,12 +76,12 @@ func (c *prefixCache) blockEvent(kind engine.BlockKind, hashes []uint64, from, t
 	}
 }
 
-// insert adds the first tokens of req, computed in pass, to the tree.
+// insert adds tokens [0, tokens) of req to the tree. The new pages count as stored once the given pass is complete.
 func (c *prefixCache) insert(req *request, tokens, pass int) {
 	c.recordStored(req, c.pool.Insert(&req.claim, tokens), tokens, pass)
 }
 
-// recordStored records that tokens [from, to) of req are stored once pass is complete.
+// recordStored records that tokens [from, to) of req are stored once the given pass is complete.
 func (c *prefixCache) recordStored(req *request, from, to, pass int) {
 	if !c.reportsEvents {
 		return

@@ -25,8 +25,8 @@ func (req *request) uncachedLen() int { return max(1, req.seqLen()-req.hitLen) }
 // inBatchPrefixes holds hashes of the leading tokens of waiting requests with little or no cache hit.
 type inBatchPrefixes map[uint64]bool
 
-// checkAndAdd reports whether an earlier waiting request begins with the same n tokens as req, and records those of
-// req. It ignores a request with a long cache hit.
+// checkAndAdd records the first n tokens of req, and returns true if an earlier waiting request began with the same
+// tokens. It ignores a request with a long cache hit or with fewer than n tokens.
 func (p inBatchPrefixes) checkAndAdd(req *request, n int) bool {
 	if req.hitLen > inBatchThreshold || req.seqLen() < n {
 		return false

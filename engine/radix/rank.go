@@ -28,7 +28,7 @@ type Rank struct {
 	prefillInterval  int   // prefill-free passes after each prefill
 	depth            int   // passes that may be in flight
 	inGroup          bool  // one of several data-parallel ranks
-	missingPriority  int   // of a request that has none
+	missingPriority  int   // the priority of a request that was sent without one
 	latencyWindow    int64 // see [engine.Settings.PricedWindow]
 
 	requests requestTable
@@ -69,7 +69,7 @@ type planner interface {
 	plan(b *batch, fx *engine.Effects) (retry bool)
 	// afterStep is called after each plan; see [engine.Coupled].
 	afterStep(prefills, computes bool)
-	// cacheRequest inserts a request's leading tokens, computed in pass, into the tree.
+	// cacheRequest inserts a request's leading tokens, computed in the given pass, into the tree.
 	cacheRequest(req *request, tokens, pass int)
 	// afterPrefill is called when a request's last chunk completes, unless its pages are then freed.
 	afterPrefill(req *request, tokens, pass int)
@@ -87,7 +87,7 @@ type planner interface {
 	reserveHandoffs(fx *engine.Effects)
 }
 
-// unlimited stands for no limit. It leaves room for additions without overflow.
+// unlimited means no limit. It leaves room for additions without overflow.
 const unlimited = math.MaxInt / 2
 
 var (
@@ -148,8 +148,7 @@ func tooLongReason(promptLen, maxLen int) string {
 }
 
 func (r *Rank) pageShortageReason(tokens int) string {
-	return fmt.Sprintf("needs_blocks: %d of %d",
-		r.pool.Up(tokens)/r.pageSize, r.pool.Size()/r.pageSize)
+	return fmt.Sprintf("needs_blocks: %d of %d", r.pool.Up(tokens)/r.pageSize, r.pool.Size()/r.pageSize)
 }
 
 // Submit implements [engine.Rank].
@@ -163,13 +162,10 @@ func (r *Rank) Submit(call *engine.Request) {
 // pages until its next result, and is cached then.
 func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	req := r.requests.find(row)
-
 	// The request may have been rejected, with its event still to come.
 	if req == nil {
 		n := len(r.rejections.Events)
-		r.rejections.Events = slices.DeleteFunc(r.rejections.Events, func(e engine.Event) bool {
-			return e.Row == row
-		})
+		r.rejections.Events = slices.DeleteFunc(r.rejections.Events, func(e engine.Event) bool { return e.Row == row })
 		return len(r.rejections.Events) < n
 	}
 	if req.state == stateHeld {
@@ -234,7 +230,8 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 // stuckRequest returns the request to give up after an empty plan, or nil if a pass or a transfer may still free pages.
 func (r *Rank) stuckRequest() *request {
 	transfers := r.requests.countByState[stateLoading] +
-		r.requests.countByState[stateReserved] + r.requests.countByState[stateHeld]
+		r.requests.countByState[stateReserved] +
+		r.requests.countByState[stateHeld]
 	if r.passes.inFlight() > 0 || transfers > 0 {
 		return nil
 	}

@@ -38,8 +38,8 @@ type request struct {
 
 	admitPass int // pass of its latest admission
 	lastPass  int // latest pass that computes it
-	// It gets one token in each of the passes [runStartPass, runEndPass). flushTokens reports such a run as one
-	// event, so that the cost follows the runs and not the tokens.
+	// The request gets one token in each of the passes [runStartPass, runEndPass). flushTokens reports such a run as
+	// one event, so that the simulation's cost grows with the number of runs and not of tokens.
 	runStartPass, runEndPass int
 	unreported               unreportedTokens
 
@@ -115,8 +115,8 @@ func (r *Rank) admit(req *request, cached int, fx *engine.Effects) {
 // tree, so it later computes again whatever was not cached before. It keeps its output, except for tokens
 // in flight: [request.validIn] makes their batches ignore it. The caller moves it between the lists.
 func (r *Rank) retract(req *request, fx *engine.Effects) {
-	// Take back the tokens in flight. Pass.Continued has counted all but the first token of a run, so each of those
-	// needs a Discarded event.
+	// Take back the tokens in flight. Pass.Continued has counted all but the first token of a run, and each counted
+	// token needs a Discarded event.
 	for req.runEndPass > max(req.runStartPass, r.passes.numDone) {
 		req.runEndPass--
 		if req.runEndPass > req.runStartPass {
@@ -178,8 +178,8 @@ func (req *request) continuesRun(pass int) bool {
 	return req.runEndPass == pass && req.runStartPass < pass
 }
 
-// dequeue removes those of the first n waiting requests for which stays is false. It moves the others towards the back
-// and cuts off the front, so its cost does not depend on the queue's length.
+// dequeue removes the first n requests of the queue, except the ones for which the function stays returns true. It
+// moves the remaining ones towards the back and cuts off the front, so its cost does not depend on the queue's length.
 func dequeue(queue []*request, n int, stays func(*request) bool) []*request {
 	first := n
 	for _, req := range slices.Backward(queue[:n]) {

@@ -19,7 +19,8 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 		return 0
 	}
 
-	usesStretches := r.sampler.numDrafts == 0 && p.microBatches.numStages <= 1 && len(r.running) > 0 // plain decoding has a faster path
+	// Plain decoding has a faster path.
+	usesStretches := r.sampler.numDrafts == 0 && p.microBatches.numStages <= 1 && len(r.running) > 0
 	if usesStretches || !p.batchIsStable() {
 		return 0
 	}
@@ -61,9 +62,10 @@ func (p *sglangPlanner) passStride() int {
 	return 1
 }
 
-// batchIsStable reports whether no request is about to join the decode batch, and nothing waits to be reported.
+// batchIsStable reports whether no prefill or hand-off has yet to join the decode batch, no event or reservation is
+// pending, and the planner waits neither for a result nor, in a pipeline, for the end of the prefill interval.
 func (p *sglangPlanner) batchIsStable() bool {
-	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.countByState[stateRunning] // a prefill has yet to join
+	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.countByState[stateRunning]
 	joins := needsMerge || p.handoffs.canJoinBatch(p.maxRunning-len(p.running))
 	reports := len(p.rejections.Events)+len(p.cache.pendingStores) > 0 || p.handoffs.reservationDue()
 	// A pipeline also counts the prefill interval down in the steps that schedule nothing.
@@ -156,8 +158,9 @@ func (p *sglangPlanner) completeRound(b *batch) (need int) {
 	return need
 }
 
-// makeRoomAgain evicts pages and frees old sliding windows, as [sglangPlanner.decodesFit] and [sglangPlanner.addDecodes] do in a
-// planned pass: first for the need, then for a spare page per request.
+// makeRoomAgain evicts pages and frees old sliding windows, as [sglangPlanner.decodesFit] and
+// [sglangPlanner.addDecodes] do in a planned pass. It makes room first for the KV slots that b needs, and then for a
+// spare page per request.
 func (p *sglangPlanner) makeRoomAgain(b *batch, need int) {
 	spare := p.pageSize * len(b.entries)
 	if !p.slidingWindows.enabled() && p.pool.Free() >= max(need, spare) {
@@ -200,10 +203,7 @@ func (p *sglangPlanner) decodeAgain(b *batch, grows bool, cost *latency.Pass, fx
 		switch {
 		case p.sampler.numDrafts > 0:
 			entry.numOutputs = p.sampler.acceptance.Tokens(
-				&req.Request,
-				int32(req.outputsPlanned),
-				int32(p.sampler.numDrafts),
-			)
+				&req.Request, int32(req.outputsPlanned), int32(p.sampler.numDrafts))
 			entry.acceptedDrafts = entry.numOutputs - 1
 		case req.unreported.passes == 1 || len(p.passes.batches) == 1: // its first round, or it decodes in every pass
 			b.extendRun(req, fx)

@@ -68,7 +68,8 @@ func chunksPrefill(s *engine.Settings) bool {
 
 // Resolve checks the settings of a rank and fills in the full name of the rule set.
 func Resolve(s *engine.Settings) error {
-	var engineProblems, sglangProblems setting.Problems // problems with keys directly under engine, and under engine.sglang
+	// engineProblems is for the keys directly under engine, and sglangProblems for the keys under engine.sglang.
+	var engineProblems, sglangProblems setting.Problems
 	commonErr := s.ResolveCommon()
 	checkValues(&sglangProblems, &s.SGLang)
 
@@ -100,31 +101,16 @@ func Resolve(s *engine.Settings) error {
 func checkValues(problems *setting.Problems, sglang *engine.SGLang) {
 	invalid.CheckName(problems, "schedule_policy", "policy",
 		sglang.SchedulePolicy, slices.Sorted(maps.Keys(policyByName))...)
-	invalid.CheckName(
-		problems,
-		"radix_eviction_policy",
-		"policy",
-		sglang.EvictionPolicy,
-		slices.Sorted(maps.Keys(evictionByName))...,
-	)
-	problems.Check(
-		sglang.RetractionPolicy == "length" || sglang.RetractionPolicy == "priority",
-		"retraction_policy",
-		sglang.RetractionPolicy,
-		"length or priority",
-	)
+	invalid.CheckName(problems, "radix_eviction_policy", "policy",
+		sglang.EvictionPolicy, slices.Sorted(maps.Keys(evictionByName))...)
+	problems.Check(sglang.RetractionPolicy == "length" || sglang.RetractionPolicy == "priority",
+		"retraction_policy", sglang.RetractionPolicy, "length or priority")
 	invalid.CheckRange(problems, "schedule_conservativeness", sglang.Conservativeness, 0, maxFactor)
 	invalid.CheckRange(problems, "shortest_prefill_aging_factor", sglang.AgingFactor, 0, maxFactor)
-	invalid.CheckFraction(
-		problems,
-		sglang.WindowRatio > 0 && sglang.WindowRatio <= 1,
-		"swa_full_tokens_ratio",
-		sglang.WindowRatio,
-		"above 0 and at most 1",
-	)
+	invalid.CheckFraction(problems, sglang.WindowRatio > 0 && sglang.WindowRatio <= 1,
+		"swa_full_tokens_ratio", sglang.WindowRatio, "above 0 and at most 1")
 	problems.Check(sglang.StateRatio > 0 && sglang.StateRatio <= maxFactor,
-		"mamba_full_memory_ratio", sglang.StateRatio,
-		"above 0 and at most "+human.Count(maxFactor))
+		"mamba_full_memory_ratio", sglang.StateRatio, "above 0 and at most "+human.Count(maxFactor))
 
 	for _, count := range []struct {
 		key                string
@@ -145,8 +131,7 @@ func checkValues(problems *setting.Problems, sglang *engine.SGLang) {
 		{"max_mamba_cache_size", sglang.MaxStates, 1, math.MaxInt32},
 		{"mamba_track_interval", &sglang.TrackInterval, 1, math.MaxInt32},
 	} {
-		invalid.CheckRange(problems, count.key,
-			optional.Or(count.value, count.minValue), count.minValue, count.maxValue)
+		invalid.CheckRange(problems, count.key, optional.Or(count.value, count.minValue), count.minValue, count.maxValue)
 	}
 }
 
@@ -177,8 +162,7 @@ func checkSGLang(problems *setting.Problems, s *engine.Settings, version version
 	if sglang.Priorities && !slices.Contains(version.priorityPolicies, sglang.SchedulePolicy) {
 		conflict := usererr.Conflict(
 			usererr.Words("%s %s", usererr.This, sglang.SchedulePolicy),
-			usererr.Words("%s in %s", priorities, s.Rules),
-		).
+			usererr.Words("%s in %s", priorities, s.Rules)).
 			Remedy("Use the policy %s, or turn off priority scheduling.", usererr.Or(version.priorityPolicies))
 		problems.Add(invalid.Setting("schedule_policy", sglang.SchedulePolicy, conflict))
 	}
@@ -212,8 +196,7 @@ func checkAISimulate(problems *setting.Problems, s *engine.Settings) {
 	sglang := &s.SGLang
 	checkUnsupported(problems, s, func(key string) bool { return !slices.Contains(aisimulateKeys, key) })
 	problems.Check(slices.Contains([]string{"fcfs", "fifo", "lpm"}, sglang.SchedulePolicy),
-		"schedule_policy", sglang.SchedulePolicy,
-		"fifo or lpm under the aisimulate rules")
+		"schedule_policy", sglang.SchedulePolicy, "fifo or lpm under the aisimulate rules")
 	problems.Check(sglang.ChunkedPrefillSize != -1, "chunked_prefill_size", -1, "above 0 under the aisimulate rules")
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// sglangPlanner is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what that
-// scheduler remembers from one iteration of its event loop to the next, and the embedded [versionRules] has the
+// sglangPlanner is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what
+// that scheduler remembers from one iteration of its event loop to the next, and the embedded [versionRules] has the
 // differences between releases. A prefilled request joins the decode batch (Rank.running) only at the start of the next
 // plan, by way of lastBatch. The planner interface describes the methods that have no comment here.
 type sglangPlanner struct {
@@ -44,11 +44,7 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglang
 		Disabled: !s.EnablePrefixCaching, Eviction: evictionByName[sglang.EvictionPolicy],
 	})
 	r.newTokenRatio = newRatio(s, 1)
-	r.maxRunning = max(1, min(
-		r.maxRunning,
-		r.pool.Size()/2,
-		optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize,
-	))
+	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))
 	addSecondPool(r, s)
 
 	if !sglang.DisableOverlap {
@@ -61,8 +57,10 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglang
 	if version.raisesMaxPrefill && chunksPrefill(s) { // since SGLang 1.0
 		r.maxPrefillTokens = max(r.maxPrefillTokens, r.chunkSize)
 	}
+
 	minFree := min(optional.Or(sglang.MinFreeSlotsDelay, 0), r.maxRunning)
-	if minFree == r.maxRunning && version.ignoresFullDelay { // SGLang 1.0 ignores a delay until all slots are free
+	// SGLang 1.0 ignores a min_free_slots_delay that would wait for all slots to be free.
+	if minFree == r.maxRunning && version.ignoresFullDelay {
 		minFree = 0
 	}
 
@@ -119,8 +117,7 @@ func (p *sglangPlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 // Most ranks of a large group are empty in most steps.
 func (p *sglangPlanner) isEmpty() bool {
 	inHandoff := p.requests.countByState[stateReserved] + p.requests.countByState[stateHeld]
-	numListed := len(p.requests.live) - inHandoff + len(p.running) +
-		len(p.lastBatch) + len(p.rejections.Events)
+	numListed := len(p.requests.live) - inHandoff + len(p.running) + len(p.lastBatch) + len(p.rejections.Events)
 	return numListed == 0 && !p.awaitsResult && !p.awaitsPrefill()
 }
 
@@ -173,7 +170,7 @@ func (p *sglangPlanner) mergeLastBatch() {
 	p.filterBatch(hasStopped)
 }
 
-// filterBatch removes the matching requests from the decode batch and reports whether there were any.
+// filterBatch removes the matching requests from the decode batch and returns true if there were any.
 func (p *sglangPlanner) filterBatch(leaves func(*request) bool) bool {
 	before := len(p.running)
 	p.running = slices.DeleteFunc(p.running, leaves)
@@ -184,8 +181,8 @@ func (p *sglangPlanner) filterBatch(leaves func(*request) bool) bool {
 	return true
 }
 
-// countDownInterval advances prefill_decode_interval by n passes, and reports whether the first of them defers prefills
-// (Scheduler._should_defer_prefill). numDecoding is the size of the decode batch.
+// countDownInterval advances prefill_decode_interval by n passes, and returns true if the first of these passes defers
+// prefills (Scheduler._should_defer_prefill). numDecoding is the size of the decode batch.
 func (p *sglangPlanner) countDownInterval(n, numDecoding int) bool {
 	nothingDecodes := numDecoding == 0 || p.prefillOnly
 	endsEarly := nothingDecodes && p.idleEndsInterval && !p.inGroup // in SGLang 1.0, the interval ends with the decodes
@@ -198,8 +195,8 @@ func (p *sglangPlanner) countDownInterval(n, numDecoding int) bool {
 	return deferred
 }
 
-// mayPrefill reports whether it is worth sorting the queue and building a prefill batch (the early
-// returns of Scheduler._get_new_batch_prefill_raw).
+// mayPrefill updates batchIsFull, and returns true if it is worth sorting the queue and building a prefill batch (the
+// early returns of Scheduler._get_new_batch_prefill_raw).
 func (p *sglangPlanner) mayPrefill() bool {
 	// With priority preemption, with sliding windows, or with nothing running, SGLang tries admission in every pass.
 	if p.priorityPreemption || p.slidingWindows.enabled() || len(p.running) == 0 {
@@ -254,8 +251,9 @@ func (p *sglangPlanner) afterPrefill(req *request, tokens, pass int) {
 }
 
 func (p *sglangPlanner) stretchLimit(limit int) int {
+	// Priority preemption is tried in every pass, even if the batch is full.
 	prefillUnderWay := len(p.lastBatch) > 0 || p.awaitsPrefill()
-	mayAdmit := !p.admissionClosed() || (p.priorityPreemption && p.batchIsFull) // priority preemption is tried in every pass
+	mayAdmit := !p.admissionClosed() || (p.priorityPreemption && p.batchIsFull)
 	switch {
 	case p.microBatches.numStages > 1 || prefillUnderWay || mayAdmit:
 		return 0

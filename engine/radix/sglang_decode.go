@@ -11,7 +11,7 @@ import (
 // are about to end, or else retracts some.
 func (p *sglangPlanner) planDecode(b *batch, fx *engine.Effects) {
 	anyFinishing := p.filterBatch(p.isFinishing)
-	p.running = p.microBatches.take(p.running, p.passes.numDone) // in a pipeline, only one stage's share decodes
+	p.running = p.microBatches.take(p.running, p.passes.numDone) // in a pipeline, only one micro-batch decodes
 
 	switch {
 	case len(p.running) == 0:
@@ -46,7 +46,8 @@ func (p *sglangPlanner) allocTarget(req *request) int {
 	return min(max(req.promptLen, req.seqLen()-1)+p.sampler.lookahead(), p.pool.Size())
 }
 
-// decodesFit evicts until the decode batch has its pages (ScheduleBatch.check_decode_mem).
+// decodesFit evicts until there are enough free pages for the decode batch, and returns false if that is impossible
+// (ScheduleBatch.check_decode_mem).
 func (p *sglangPlanner) decodesFit() bool {
 	need := 0
 	for _, req := range p.running {
@@ -95,7 +96,7 @@ func (p *sglangPlanner) mixWithRunning(b *batch, fx *engine.Effects) {
 // from the survivors, so that admission does not overfill the pool again at once.
 //
 // SGLang aborts a last request that does not fit. Here that request is retracted instead if loads, hand-offs or other
-// micro-batches hold pages, since those will be freed.
+// micro-batches hold pages, since these pages will be freed.
 func (p *sglangPlanner) retractUntilFit(fx *engine.Effects) {
 	slices.SortStableFunc(p.running, func(a, b *request) int {
 		return cmp.Or(b.outputsDone-a.outputsDone, a.promptLen-b.promptLen)
@@ -129,7 +130,8 @@ func holdsPagesWithoutRunning(req *request) bool {
 	return req.state != stateRunning && req.claim.Held() > 0
 }
 
-// retractAndMakeRoom retracts req and frees retractSteps tokens for each remaining request.
+// retractAndMakeRoom retracts req, and then tries to evict until retractSteps tokens are free for each of the numLeft
+// remaining requests.
 func (p *sglangPlanner) retractAndMakeRoom(req *request, numLeft int, fx *engine.Effects) {
 	p.retract(req, fx)
 	p.pool.MakeRoom(retractSteps * numLeft)

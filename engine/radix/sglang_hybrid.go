@@ -48,8 +48,8 @@ func StateCap(s *engine.Settings) int {
 	return states / reservedStatesPerRequest(s)
 }
 
-// Holds returns how many decoding requests fit into the pools of a rank, if each has computed so many tokens and
-// they share none. A request outgrows its window by up to retireInterval before it frees the excess.
+// Holds returns how many decoding requests fit into the pools of a rank, if each has computed the given number of
+// tokens and they share no pages. A request outgrows its window by up to retireInterval before it frees the excess.
 func Holds(s *engine.Settings, tokens int) int {
 	roundUp := func(tokens int) int { return (tokens + s.BlockSize - 1) / s.BlockSize * s.BlockSize }
 	maxRequests := s.NumGPUBlocks * s.BlockSize / roundUp(tokens)
@@ -86,15 +86,14 @@ func checkSecondPool(engineProblems, sglangProblems *setting.Problems, s *engine
 		}
 
 		chunk := s.Layout.StateChunk
-		fitsGrid := !newStateRules(s).hasBuffer() ||
-			max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
+		fitsGrid := !newStateRules(s).hasBuffer() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
 		engineProblems.Check(fitsGrid, "block_size", s.BlockSize,
 			fmt.Sprintf("a divisor or a multiple of %d, the grid on which SGLang saves Mamba states", chunk))
 	}
 }
 
-// cacheTokens inserts the first tokens of req into the tree; final says that the request has ended. With full attention
-// it splits the node at the end of the prompt (Favor), so that the output can be evicted separately.
+// cacheTokens inserts tokens [0, tokens) of req into the tree. final is true if the request has ended. With full
+// attention, the node is split at the end of the prompt (Favor), so that the output can be evicted separately.
 func (p *sglangPlanner) cacheTokens(req *request, tokens, pass int, final bool) {
 	switch {
 	case p.pool.Disabled:
@@ -116,7 +115,7 @@ func uncheckedSettings(s *engine.Settings) string {
 	return ""
 }
 
-// uncheckedSettings05 is [uncheckedSettings] for version 0.5, whose second pools follow the rules of 1.0.
+// uncheckedSettings05 is [uncheckedSettings] for SGLang 0.5, whose second pools are simulated by the rules of 1.0.
 func uncheckedSettings05(s *engine.Settings) string {
 	if window, states := secondPool(s); window+states > 0 {
 		return "sliding-window or Mamba layers"

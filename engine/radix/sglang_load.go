@@ -36,8 +36,9 @@ func (a *prefillAdder) loadBack(req *request) loadResult {
 	return loadStarted
 }
 
-// restoreHistory puts the prefix that a request had cached before the run (Request.History) into the tree, and reports
-// whether it did. That happens only before the first admission, and only if the hit in the tree is shorter.
+// restoreHistory puts the prefix that a request had cached before the run (Request.History) into the tree, and returns
+// true if it did so. That happens only before the first admission or load, and only if the hit in the tree is shorter
+// and the pages fit.
 func (a *prefillAdder) restoreHistory(req *request) bool {
 	hit := req.claim.Shared()
 	tokens := min(int(req.History), req.promptLen-1) / a.pageSize * a.pageSize

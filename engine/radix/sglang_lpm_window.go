@@ -11,8 +11,8 @@ const (
 // lpmWindow returns how many leading requests of a long queue the lpm policy ranks, or 0 if no window is open.
 //
 // lpm (longest prefix match) leaves a long queue in arrival order. If that order would evict shared prefixes totalling
-// 1.5 times the pool before they are reused, SGLang 1.0 opens a window over the first requests. Only those are then
-// ranked and admitted, until none of them is left.
+// 1.5 times the pool before they are reused, SGLang 1.0 opens a window over the first requests. Only the requests in
+// the window are then ranked and admitted, until the window is empty.
 func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 	// Count what is left of the open window. Requests that have returned from a load are at its front.
 	if s.hasOpenWindow {
@@ -24,7 +24,7 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 	if n == 0 && s.version.hasLPMWindow && len(queue) > maxSortedQueue {
 		window := queue[:lpmWindowSize]
 		s.numLongSorts++
-		if s.numLongSorts%recheckInterval == 1 && 2*s.tokensAtRisk(window) >= 3*s.pool.Size() { // checked only now and then
+		if s.numLongSorts%recheckInterval == 1 && 2*s.tokensAtRisk(window) >= 3*s.pool.Size() {
 			for _, req := range window {
 				req.inWindow = true
 			}
@@ -62,10 +62,8 @@ func (s *queueSorter) tokensAtRisk(list []*request) (tokens int) {
 	return tokens
 }
 
-// commonPrefixLen returns the length of the common prefix of two requests.
 func commonPrefixLen(a, b *request) int {
-	return a.claim.Content.Mismatch(
-		&b.claim.Content.Runs, 0, min(a.seqLen(), b.seqLen()))
+	return a.claim.Content.Mismatch(&b.claim.Content.Runs, 0, min(a.seqLen(), b.seqLen()))
 }
 
 func longestCommonPrefix(req *request, others []*request) (tokens int) {

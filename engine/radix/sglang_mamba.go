@@ -5,10 +5,10 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// recurrentStates applies the rules for a model's recurrent (Mamba) layers. Their states have a pool of
-// their own, and a prefix is a hit only up to a position at which a state was saved. A request's branching
-// point is where its prompt leaves the tree, if no state is cached there. It tries to save one at that point,
-// for later requests with the same prefix.
+// recurrentStates applies the rules for a model's recurrent (Mamba) layers. Their states have a pool of their own, and
+// a prefix is a hit only up to a position at which a state was saved. A request's branching point is where its prompt
+// diverges from the tree, if no state is cached there. The request tries to save a state at that point, for later
+// requests with the same prefix.
 type recurrentStates struct {
 	pool       *kvcache.Radix
 	cache      *prefixCache
@@ -53,8 +53,8 @@ func newStateRules(s *engine.Settings) stateRules {
 	return rules
 }
 
-// reservedStatesPerRequest returns the states that SGLang sets aside for each running request: its own, the
-// one that it has locked in the tree, and the next one that it inserts (_calculate_mamba_ratio).
+// reservedStatesPerRequest returns how many states SGLang sets aside for each running request: the request's own
+// states, the state that it has locked in the tree, and the next state that it inserts (_calculate_mamba_ratio).
 func reservedStatesPerRequest(s *engine.Settings) int {
 	if !s.EnablePrefixCaching {
 		return 1
@@ -77,21 +77,21 @@ func (a *prefillAdder) recordBranch(req *request) {
 	}
 }
 
-// statesFit reports whether the state pool has room for req beside the requests of this batch. If req has a hit, it
-// takes one state at once, for its copy of the cached one. The cap on running requests guarantees the room, unless
-// hand-offs or loads hold states.
+// statesFit returns true if the state pool has room for req beside the requests of this batch. If so, and req has a
+// hit, req takes one state at once, for its copy of the cached state. The cap on running requests guarantees the room,
+// unless hand-offs or loads hold states.
 func (a *prefillAdder) statesFit(req *request) bool {
 	need := a.recurrentStates.statesPerRequest
 	for _, entry := range a.batch.entries {
 		need += a.recurrentStates.statesPerRequest - a.pool.Side().Owned(&entry.claim)
 	}
-	return need <= a.pool.Side().Available() &&
-		a.pool.HoldStates(&req.claim, min(req.hitLen, 1))
+	return need <= a.pool.Side().Available() && a.pool.HoldStates(&req.claim, min(req.hitLen, 1))
 }
 
-// branchCut returns the length of a chunk from position from to the branching point, or 0 if no cut is needed
-// (_mamba_branch_cut). A chunk saves only one state. If no chunk after this one, of up to limit tokens, would save
-// another, this one must save its last state. The state at the branching point then needs a chunk of its own.
+// branchCut returns the length at which a chunk ends at the branching point, or 0 if the chunk need not be cut
+// (_mamba_branch_cut). The uncut chunk covers at most tokens [from, from+limit). A chunk saves only one state. If no
+// later chunk would save a state, this chunk must save the prompt's last one, so the state at the branching point needs
+// a chunk of its own.
 func (s *recurrentStates) branchCut(req *request, from, limit int) int {
 	if !s.hasBuffer() {
 		return 0

@@ -28,9 +28,10 @@ func (a *prefillAdder) fitsMemory(req *request) bool {
 // fitsProjected reports whether the peak memory fits if req is admitted (SGLang 1.0 DecodeProjection). Requests with
 // ignore_eos have a known length, and are projected to completion. The others count with estimated outputs.
 func (a *prefillAdder) fitsProjected(req *request) bool {
-	input := a.pool.Up(req.seqLen()-req.hitLen) + a.pageSize // prompt tokens still to allocate: of req, and of this batch
-	expectedOutputs := 0.0                                   // estimated outputs of the running requests of unknown length
-	reservedOutputs := 0                                     // outputs reserved for such requests in this batch
+	// input counts the prompt tokens still to allocate, for req and for this batch.
+	input := a.pool.Up(req.seqLen()-req.hitLen) + a.pageSize
+	expectedOutputs := 0.0 // estimated outputs of the running requests of unknown length
+	reservedOutputs := 0   // outputs reserved for such requests in this batch
 	for _, other := range a.running {
 		if !other.IgnoreEOS {
 			expectedOutputs += a.expectedOutput(other)
@@ -58,16 +59,16 @@ func (a *prefillAdder) fitsProjected(req *request) bool {
 
 // activeRequests returns the requests of the decode batch and the prefill batch.
 func (a *prefillAdder) activeRequests() []*request {
-	requests := append(make([]*request, 0, len(a.running)+len(a.batch.entries)+1),
-		a.running...)
+	requests := append(make([]*request, 0, len(a.running)+len(a.batch.entries)+1), a.running...)
 	for _, entry := range a.batch.entries {
 		requests = append(requests, entry.request)
 	}
 	return requests
 }
 
-// peakTokens returns the most additional tokens that the requests of known length hold at any time, if all decode in
-// step. A finishing request frees its private tokens and any tree nodes that it is the last to hold.
+// peakTokens returns the peak number of additional tokens that the requests of known length hold, if all decode in
+// step. A finishing request frees its private tokens and any tree nodes that it is the last to hold. peakTokens
+// reorders its argument.
 func (a *prefillAdder) peakTokens(requests []*request) (tokens int) {
 	stepsLeft := func(req *request) int {
 		if req.IgnoreEOS && req.outputsLeft() > 0 {
@@ -88,7 +89,8 @@ func (a *prefillAdder) peakTokens(requests []*request) (tokens int) {
 
 	shared := a.pool.LastUse(claims)
 	freed := 0
-	// Memory peaks just before a request ends. By then, it and all that end later have each grown by its outputs left.
+	// Memory peaks just before a request ends. By then, that request and each one that ends later have grown by the
+	// number of outputs that it has left now.
 	for i, req := range requests[:numKnownLen] {
 		tokens = max(tokens, (req.outputsLeft()+1)*(numKnownLen-i)-freed)
 		freed += req.seqLen() - req.claim.Shared() + shared[i]
@@ -145,9 +147,7 @@ func (a *prefillAdder) addCompletion(req *request) {
 			a.completions = append(a.completions, a.expectedCompletion(other))
 		}
 		a.completions = slices.DeleteFunc(a.completions, func(e completion) bool { return e.steps <= 0 })
-		slices.SortStableFunc(a.completions, func(x, y completion) int {
-			return cmp.Compare(x.steps, y.steps)
-		})
+		slices.SortStableFunc(a.completions, func(x, y completion) int { return cmp.Compare(x.steps, y.steps) })
 	} else if added.steps > 0 {
 		index := 0
 		for index < len(a.completions)-1 && a.completions[index].steps < added.steps {

@@ -1,7 +1,7 @@
 package radix
 
 // microBatches splits the decode batch of a rank with pipeline stages (SchedulerPPMixin.event_loop_pp;
-// docs/design/schedulers.md 11). A request decodes only when its last token has left the last stage.
+// docs/design/schedulers.md 11). A request decodes only when its previous token has left the last stage.
 type microBatches struct {
 	numStages     int        // 0 or 1: no pipeline
 	otherRequests []*request // the rest of the decode batch, between take and putBack

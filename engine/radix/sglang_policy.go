@@ -56,8 +56,8 @@ const recheckInterval = 32
 
 func (s *queueSorter) sort(queue []*request) int { return s.policy.sort(s, queue) }
 
-// missingPriority returns the priority of a request without one. It is the last in either direction, by more than
-// any threshold (Scheduler._set_or_validate_priority).
+// missingPriority returns the priority of a request that was sent without one. Whether low or high values go first, it
+// is less urgent than any other, by more than any threshold (Scheduler._set_or_validate_priority).
 func missingPriority(sglang *engine.SGLang) int {
 	const beyondAll = math.MaxInt / 2
 	switch {
@@ -98,7 +98,7 @@ func (s *queueSorter) sortLongestOutput(queue []*request) int {
 	return s.refreshPrefixes(queue)
 }
 
-// sortOnce applies an order that only new entries can disturb.
+// sortOnce sorts the queue unless it is still sorted. It suits an order that only new entries can disturb.
 func (s *queueSorter) sortOnce(queue []*request, order func(a, b *request) int) {
 	if !s.isSorted {
 		slices.SortStableFunc(queue, order)
@@ -107,8 +107,9 @@ func (s *queueSorter) sortOnce(queue []*request, order func(a, b *request) int) 
 }
 
 // refreshPrefixes keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them
-// up. At every recheckInterval-th call it marks those prefixes as used, from back to front, so that the head's prefix
-// is evicted last. It returns len(list), for the policies to pass on.
+// up. It acts only under waiting_prefix_refresh with LRU eviction. Every recheckInterval-th call marks the prefixes of
+// the first maxSortedQueue requests as used, from back to front, so that the head's prefix is evicted last. It returns
+// len(list), for the policies to pass on.
 func (s *queueSorter) refreshPrefixes(list []*request) int {
 	if len(list) > 0 && s.refreshesPrefixes() {
 		s.numRefreshes++
@@ -223,12 +224,8 @@ func (s *queueSorter) sortShortestPrefill(queue []*request) int {
 
 	s.deprioritizeDuplicates(queue)
 	slices.SortFunc(queue, func(a, b *request) int {
-		byWork := cmp.Compare(
-			s.agedWork(a, a.uncachedLen()),
-			s.agedWork(b, b.uncachedLen()),
-		)
-		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b),
-			byWork, a.enqueueSeq-b.enqueueSeq)
+		byWork := cmp.Compare(s.agedWork(a, a.uncachedLen()), s.agedWork(b, b.uncachedLen()))
+		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b), byWork, a.enqueueSeq-b.enqueueSeq)
 	})
 	return len(queue)
 }

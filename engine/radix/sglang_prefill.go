@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 )
 
-// prefillAdder is a prefill batch under construction, with its budgets (SGLang's PrefillAdder). Pages are
-// allocated only when the batch is complete, so until then the budgets stand in for them. Through the embedded planner
-// it also reaches the [Rank] and the rules of SGLang's [versionRules].
+// prefillAdder is a prefill batch under construction, with its budgets (SGLang's PrefillAdder). Pages are allocated
+// only when the batch is complete, so until then the budgets account for them. The embedded planner gives access to the
+// [Rank] and the [versionRules].
 //
 // Every waiting request is admitted by addOne, and a new rule of admission goes into checkRoom. Only requests from a
 // prefill pool bypass both ([Rank.admitPrebuilt]). A failed admission whose cause lasts until a running request leaves
@@ -96,8 +96,8 @@ func (a *prefillAdder) outOfMemory() bool {
 
 func (a *prefillAdder) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLeft <= 0 }
 
-// addChunk puts n tokens of req into the batch and charges them to the budgets, with one spare page. cut says that the
-// chunk was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
+// addChunk puts n tokens of req into the batch and charges them to the budgets, with one spare page. isCut is true if
+// the chunk was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
 func (a *prefillAdder) addChunk(req *request, n int, isCut bool) {
 	a.batch.addChunk(req, n)
 	n = a.pool.Up(n)
@@ -138,10 +138,9 @@ func (a *prefillAdder) addChunked() bool {
 	}
 
 	a.chunkedReq = nil
-	toBranch := a.recurrentStates.branchCut(req, req.kvLen, limit) // above 0: end there, to save a Mamba state for others
+	toBranch := a.recurrentStates.branchCut(req, req.kvLen, limit) // above 0: end there, to save a Mamba state
 	overtaken := forShorter > 0 && a.reservesRest                  // SGLang 1.0 then reserves the rest of the prompt
-	a.addChunk(req, cmp.Or(toBranch, min(limit, req.seqLen()-req.kvLen)),
-		toBranch > 0 || overtaken)
+	a.addChunk(req, cmp.Or(toBranch, min(limit, req.seqLen()-req.kvLen)), toBranch > 0 || overtaken)
 	return true
 }
 
@@ -166,7 +165,7 @@ func (a *prefillAdder) budgetForShorter() (tokens int) {
 	return tokens
 }
 
-// addOne tries to admit a waiting request and reports whether to try the next one (PrefillAdder.add_one_req).
+// addOne tries to admit a waiting request, and returns true if the next one should be tried (PrefillAdder.add_one_req).
 func (a *prefillAdder) addOne(req *request) bool {
 	// If memory has run out as well as the budget, go on, so that the failed admission sets batchIsFull.
 	if a.outOfBudget() && !a.outOfMemory() {
@@ -215,8 +214,9 @@ func (a *prefillAdder) addOne(req *request) bool {
 	return !a.outOfMemory() && !a.outOfBudget()
 }
 
-// checkRoom reports whether the batch and the memory have room for a waiting request whose prefix is locked,
-// and returns the most tokens that its first chunk may have.
+// checkRoom tests whether the batch and the memory have room for a waiting request whose prefix is locked, and returns
+// the maximum length of its first chunk. If memory is short, it updates batchIsFull. With Mamba layers, the request may
+// take a state; see [prefillAdder.statesFit].
 func (a *prefillAdder) checkRoom(req *request) (limit int, fits bool) {
 	fits = !a.recurrentStates.enabled() || a.statesFit(req)
 	limit = a.chunkLeft
@@ -241,14 +241,13 @@ func (a *prefillAdder) checkRoom(req *request) (limit int, fits bool) {
 }
 
 // firstChunkLen returns the length of a waiting request's first chunk, at most limit; 0 or less leaves the request
-// waiting. cut says that the chunk ends early, at the branching point, where a Mamba state is saved for later requests.
+// waiting. isCut is true if the chunk ends early, at the branching point, where a Mamba state is saved for later
+// requests.
 func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, isCut bool) {
 	uncached := req.seqLen() - req.hitLen
 	toBranch := a.recurrentStates.branchCut(req, req.hitLen, limit)
 	// Without chunking, max_prefill_tokens closes the batch, but never excludes its first request.
-	exceedsMaxPrefill := a.chunkSize == unlimited &&
-		len(a.batch.entries) > 0 &&
-		a.pool.Up(uncached) >= a.inputLeft
+	exceedsMaxPrefill := a.chunkSize == unlimited && len(a.batch.entries) > 0 && a.pool.Up(uncached) >= a.inputLeft
 	switch {
 	case a.ignoresEOSUncached(req): // SGLang 0.5 does not round such a chunk to pages
 		return min(uncached, limit), false
@@ -264,8 +263,9 @@ func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, isCut bool
 	return a.pool.Down(limit), false
 }
 
-// preemptFor retracts much less urgent requests if the output reserved for them makes room for req
-// (PrefillAdder.preempt_to_schedule). req's uncached tokens are those of its previous prefix match, if it had one.
+// preemptFor retracts much less urgent requests if the memory reserved for their outputs makes room for req, and
+// returns true if it did so (PrefillAdder.preempt_to_schedule). The number of req's uncached tokens comes from its
+// previous prefix match, if it had one.
 func (a *prefillAdder) preemptFor(req *request) bool {
 	var victims []*request
 	for _, v := range a.running {

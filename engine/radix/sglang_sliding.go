@@ -75,7 +75,7 @@ func (w *slidingWindows) retireUncached(b *batch, depth, chunkSize int) {
 	}
 }
 
-// cacheTokens inserts the first tokens of req into the tree; final says that req has ended. If req has a branching
+// cacheTokens inserts tokens [0, tokens) of req into the tree. final is true if req has ended. If req has a branching
 // point, up to which the tree had pages but no window, the tokens before that point are inserted first. Their window is
 // then cached for later requests with the same prefix (SWAComponent.prepare_for_caching_req).
 func (w *slidingWindows) cacheTokens(req *request, tokens, pass int, final bool) {
@@ -106,8 +106,8 @@ func (w *slidingWindows) tokensNeeded(input, output, chunk int) int {
 	return max(0, min(input, chunk)-window) + min(input+output, window) + w.pageSize
 }
 
-// retireThrough has the effect of retireDecoding on req at each position from first to last, for a stretch. After the
-// first retirement the others follow at a fixed period, so only the first and the last are carried out.
+// retireThrough has the effect of retireDecoding on req at each position in [first, last], for a stretch. After the
+// earliest retirement the others follow at a fixed period, so only the earliest and the latest are carried out.
 func (w *slidingWindows) retireThrough(req *request, first, last int) {
 	first = max(first, req.claim.Retired()+retireInterval+w.window)
 	if first > last {
@@ -122,7 +122,7 @@ func (w *slidingWindows) retireThrough(req *request, first, last int) {
 	}
 }
 
-// shortageReason returns the reason for rejecting a request that needs so many window tokens.
+// shortageReason returns the reason for rejecting a request that needs the given number of window tokens.
 func (w *slidingWindows) shortageReason(tokens int) string {
 	return fmt.Sprintf("needs_blocks: %d of %d for sliding windows",
 		w.pool.Up(tokens)/w.pageSize, w.pool.Side().Size()/w.pageSize)
@@ -146,6 +146,5 @@ func (a *prefillAdder) windowLimit(req *request) int {
 	case need < a.pool.Side().Size() || a.chunkSize == unlimited:
 		return 0
 	}
-	return min(a.chunkLeft, a.pool.Down(max(
-		0, a.windowTokensLeft()-a.slidingWindows.tokensNeeded(0, output, 0))))
+	return min(a.chunkLeft, a.pool.Down(max(0, a.windowTokensLeft()-a.slidingWindows.tokensNeeded(0, output, 0))))
 }

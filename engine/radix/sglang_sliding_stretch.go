@@ -48,8 +48,10 @@ func (p *sglangPlanner) passesBlocked(req *request, limit int) int {
 	for _, other := range p.running {
 		windowTokens += max(0, side.Owned(&other.claim)-p.slidingWindows.keptTokens)
 	}
+
+	// If even an empty window pool is too small, admission shortens the chunk, which may then fit.
 	lacksWindows := p.slidingWindows.tokensNeeded(req.seqLen()-hit, output, p.chunkSize) >= windowTokens
-	keepsChunk := p.slidingWindows.tokensNeeded(req.seqLen(), output, p.chunkSize) < side.Size() // or else a shorter chunk may fit
+	keepsChunk := p.slidingWindows.tokensNeeded(req.seqLen(), output, p.chunkSize) < side.Size()
 	if lacksWindows && keepsChunk {
 		return limit
 	}
@@ -78,8 +80,9 @@ func (p *sglangPlanner) passesBlocked(req *request, limit int) int {
 }
 
 // failAdmissions has the side effects of n failed admissions between which nothing is evicted. They matter for the
-// eviction order: each attempt looks up the first waiting request, and every recheckInterval-th marks the prefixes of
-// the whole queue as used (a refresh). Refreshes after the second change nothing, so they are only counted.
+// eviction order: each attempt looks up the first waiting request, and every recheckInterval-th may mark waiting
+// prefixes as used ([queueSorter.refreshPrefixes]). Refreshes after the second change nothing, so they are only
+// counted.
 func (p *sglangPlanner) failAdmissions(n int) {
 	req := p.waiting[0]
 	for refreshed := 0; n > 0; {
@@ -100,7 +103,7 @@ func (p *sglangPlanner) failAdmissions(n int) {
 }
 
 // evictAhead performs the evictions of the next n decode passes. With sliding windows, an eviction from one pool
-// changes the other, so each pass that evicts is carried out singly. The passes between those advance together.
+// changes the other, so each pass that evicts is carried out singly. The passes in between advance together.
 func (p *sglangPlanner) evictAhead(n int) {
 	if !p.slidingWindows.enabled() {
 		p.Rank.evictAhead(n)
@@ -144,8 +147,7 @@ func (p *sglangPlanner) passesWithoutEviction(done, limit int) int {
 	freePerRequest := free / len(p.running)
 	maxPasses := min(limit, freePerRequest)
 	minPasses := max(0, min(maxPasses, freePerRequest-2*(p.pageSize-1)))
-	return minPasses +
-		sort.Search(maxPasses-minPasses, func(i int) bool {
-			return p.decodeDemand(done+minPasses+i+1) > free
-		})
+	return minPasses + sort.Search(maxPasses-minPasses, func(i int) bool {
+		return p.decodeDemand(done+minPasses+i+1) > free
+	})
 }

@@ -3,8 +3,8 @@ package radix
 // versionRules holds the differences between SGLang releases, as one field for each. The names in parentheses are where
 // SGLang 1.0.1 has the rule.
 type versionRules struct {
-	// How many tokens the prompt, and the prompt plus output, must stay below the context and pool sizes
-	// (validate_input_length, Scheduler.init_req_max_new_tokens).
+	// The prompt must stay inputMargin tokens below the context length and the pool size (validate_input_length). The
+	// prompt plus output must stay outputMargin tokens below them (Scheduler.init_req_max_new_tokens).
 	inputMargin, outputMargin int
 
 	raisesMaxPrefill bool // max_prefill_tokens is at least the chunk size (memory_hook.py)
@@ -14,7 +14,7 @@ type versionRules struct {
 	reservesRest     bool // a prompt that yields budget to shorter ones reserves its rest (PrefillBudget.reserve)
 	shortestLeads    bool // of prompts with the same start, the shortest goes first (ShortestPrefillFirstRanker)
 	hasLPMWindow     bool // lpm may rank a part of a long queue (BoundedLpmAdmission)
-	ignoresFullDelay bool // a delay until all slots are free is ignored (resolve_min_free_slots)
+	ignoresFullDelay bool // ignore a delay that waits for all slots to be free (resolve_min_free_slots)
 	// decodesAgeQueue: a decode pass ages waiting requests by the size of the prefill batch that became
 	// the decode batch (Scheduler.run_batch of 0.5.23).
 	decodesAgeQueue bool

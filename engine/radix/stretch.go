@@ -56,8 +56,8 @@ func (r *Rank) decodeGrowth(n int) (tokens int) {
 
 // Skip implements [engine.Rank]: it commits n passes of the stretch, at the cost of one.
 //
-// It evicts what all n passes would, grows each request once, and queues a single batch that stands for them
-// all. [Rank.Complete] may then take that batch in parts.
+// It evicts what all n passes would, grows each request once, and queues a single batch that covers all the passes.
+// [Rank.Complete] may then take that batch in parts.
 func (r *Rank) Skip(n int) {
 	r.planner.evictAhead(n)
 	b := r.newBatch(n)
@@ -69,12 +69,7 @@ func (r *Rank) Skip(n int) {
 		r.pool.Grow(&req.claim, req.kvLen)
 		// The entry describes the last pass, which samples the last planned token from the one before it.
 		sampled := req.promptLen + req.outputsPlanned - 1
-		b.entries = append(b.entries, batchEntry{
-			request:    req,
-			offset:     int32(sampled - 1),
-			tokens:     1,
-			numOutputs: 1,
-		})
+		b.entries = append(b.entries, batchEntry{request: req, offset: int32(sampled - 1), tokens: 1, numOutputs: 1})
 	}
 
 	r.passes.push(b)
@@ -88,9 +83,7 @@ func (r *Rank) Skip(n int) {
 func (r *Rank) evictAhead(n int) {
 	totalDemand := r.planner.decodeDemand(n)
 	for r.cache.reportsEvents && r.pool.Free() < totalDemand && r.pool.Evictable() > 0 {
-		r.cache.passesAhead = sort.Search(n, func(i int) bool {
-			return r.planner.decodeDemand(i+1) > r.pool.Free()
-		})
+		r.cache.passesAhead = sort.Search(n, func(i int) bool { return r.planner.decodeDemand(i+1) > r.pool.Free() })
 		r.pool.MakeRoom(r.planner.decodeDemand(r.cache.passesAhead + 1))
 	}
 	r.cache.passesAhead = 0

@@ -43,7 +43,7 @@ func (r *Rank) reserveLoad(req *request, fx *engine.Effects) (loadEnd int) {
 		return 0
 	}
 
-	// A cancelled request was retracted before its abort, and nobody would deliver its load.
+	// A cancelled request gets here if it was retracted before its abort took effect. Nobody would deliver its load.
 	if req.cancelled {
 		return 0
 	}
@@ -84,7 +84,7 @@ func (r *Rank) Loaded(row int32, blocks int32) {
 	r.cache.lockLoaded(req, int(blocks)*r.pageSize)
 	r.requests.setState(req, stateWaiting)
 
-	// The request goes behind those that have loaded before it, which are the ones that hold pages.
+	// The request goes behind the requests that have loaded before it, which are the ones that hold pages.
 	index := 0
 	for index < len(r.waiting) && r.waiting[index].claim.Held() > 0 {
 		index++
@@ -93,8 +93,8 @@ func (r *Rank) Loaded(row int32, blocks int32) {
 	r.planner.wake()
 }
 
-// unlockLoaded releases the prefixes that waiting requests have loaded and locked. Together those can fill the pool, so
-// that none of the requests can be admitted.
+// unlockLoaded releases the prefixes that waiting requests have loaded and locked. Together these prefixes can fill the
+// pool, so that none of the requests can be admitted.
 func (r *Rank) unlockLoaded() (unlocked bool) {
 	for _, req := range r.waiting {
 		if req.state == stateWaiting && req.claim.Held() > 0 {

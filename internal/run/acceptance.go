@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// assumedAcceptanceFindings reports the default rates of every pool that speculates without configured ones. The
-// finding is only a note if those rates were measured.
+// assumedAcceptanceFindings warns of each pool that uses speculative decoding with default acceptance rates. The
+// finding is only a note if the defaults come from measurements and the model is not suspected of lacking MTP layers.
 func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 	const code = "assumed_acceptance"
 	remedy := advice.On("engine.speculative.acceptance", "set engine.speculative.acceptance to your server's rates.")
@@ -36,8 +36,8 @@ func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 	}
 }
 
-// AssumedAcceptance returns the default rates of a pool that speculates without configured ones, or nil, and
-// whether they were measured.
+// AssumedAcceptance returns the default acceptance rates of the pool's draft tokens, and whether those defaults come
+// from measurements. It returns nil if the pool does not speculate, or if its rates are configured or recorded.
 func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 	s := p.Engine.Speculative
 	if s == nil || s.NumTokens < 1 || s.Acceptance.Rates != nil || s.Acceptance.Recorded {
@@ -46,7 +46,8 @@ func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 	return calibration.Acceptance(s.Method, s.NumTokens)
 }
 
-// MayLackDrafts reports whether a pool that speculates relies on layers that its model is not known to have.
+// MayLackDrafts reports whether the pool drafts with MTP layers that its model is not known to have. The pool must use
+// speculative decoding.
 func (p *Pool) MayLackDrafts() bool {
 	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil && !checkpoint.HasMTPLayers(p.Checkpoint())
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// measureAlone runs the tasks one at a time, if their slowdown has a bound. The fleet is the one that the
-// run starts with, and neither scales nor fails.
+// measureAlone fills unloadedMakespans by running the tasks one at a time, if the SLA limits their slowdown. It uses
+// the run's initial fleet, without scaling or faults.
 func (s *Simulation) measureAlone(ctx context.Context) error {
 	if s.plan.SLA == nil || s.plan.SLA.Slowdown == nil {
 		return nil
@@ -20,7 +20,7 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 	plan := *s.plan
 	options := Options{Workers: 1, PolicyLog: s.options.PolicyLog}
 	plan.Arrival, options.aloneOption = workload.Alone(plan.Arrival, s.unloadedMakespans)
-	plan.Assumed = nil // its calls have been drawn, with the pauses of this run
+	plan.Assumed = nil // s.trace already holds the generated calls, with the pauses of this run
 	plan.SLA = nil
 	plan.Window = metrics.Window{}
 	plan.Faults = nil

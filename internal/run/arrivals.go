@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// The evenness of arrivals is judged on the first of them. Fewer than minArrivals do not show how they bunch up.
+// The evenness of arrivals is judged on the first maxArrivals tasks. Fewer than minArrivals do not show how bursty the
+// traffic is.
 const (
 	minArrivals = 100
 	maxArrivals = 500
@@ -19,8 +20,8 @@ const (
 	fixedVariation = 0.01
 )
 
-// evenArrivalFindings warns of tasks that start more evenly than those of independent users would. Such
-// arrivals seldom meet in a queue. The times of a native trace were recorded or chosen with Reprise.
+// evenArrivalFindings warns of a log whose tasks start more evenly than independent users would send them. Such
+// arrivals seldom meet in a queue. A native trace is exempt, because its times were recorded or chosen with Reprise.
 func evenArrivalFindings(t trace.Trace) (findings metrics.Findings) {
 	r := t.Report()
 	isLog := r.Independent && t.Header().Format != trace.Native
@@ -42,8 +43,9 @@ func evenArrivalFindings(t trace.Trace) (findings metrics.Findings) {
 	return findings
 }
 
-// firstArrivals leaves out the later turns of a session, which follow its answers and are no independent
-// arrivals. It stops at an error, which the run itself meets and reports.
+// firstArrivals returns the release times in ms of the first maxArrivals tasks. It skips the later turns of a session,
+// which follow its answers and so are not independent. It stops silently at a read error, which the run itself will
+// report.
 func firstArrivals(t trace.Trace) (times []float64) {
 	source, err := t.Tasks()
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Unmeasured returns a finding with each way in which a plan lies outside the published runs that the
-// roofline was checked against. p90Prompt is the 90th percentile of the prompts' lengths. The plan
-// needs no models. Pools that do not use the calibrated roofline get no such finding.
+// Unmeasured returns at most one finding, which lists how plan differs from the published runs that the roofline was
+// checked against. p90Prompt is the 90th percentile of the prompt lengths. The plan's latency models need not be built.
+// Pools that do not use the calibrated roofline are ignored.
 func Unmeasured(plan *Plan, p90Prompt int64) metrics.Findings {
 	return unmeasuredFindings(calibratedPools(plan, p90Prompt))
 }
@@ -27,8 +27,8 @@ func IsInMeasuredRegion(plan *Plan, p90Prompt int64) bool {
 	return measurementGaps(pools) == nil && !isDisaggregated(pools)
 }
 
-// RangeOf returns the range to expect of real servers for a metric of a plan. ok is false unless all pools use
-// the calibrated roofline.
+// RangeOf returns the range in which a metric of real servers is expected to lie, relative to the prediction for plan.
+// images says whether the requests have images. ok is false unless all pools use the calibrated roofline.
 func RangeOf(plan *Plan, metric string, p90Prompt int64, images bool) (r calibration.Range, ok bool) {
 	pools := calibratedPools(plan, p90Prompt)
 	if images {
@@ -40,8 +40,8 @@ func RangeOf(plan *Plan, metric string, p90Prompt int64, images bool) (r calibra
 // calibratedPool holds the properties of a pool that decide how well its times are known.
 type calibratedPool struct {
 	calibration.Deployment
-	// hasCorrection is set if the user has measured the TPOT of the pool's GPU, model and engine, and isCarriedOver if
-	// that was in another layout or format.
+	// hasCorrection is set if the user has measured the TPOT of the pool's GPU, model and engine. isCarriedOver is set
+	// as well if that measurement had another layout or format, or if the pool is a prefill or decode pool.
 	hasCorrection, isCarriedOver bool
 	measuredWithImages           bool
 	linkAssumption               string // see [deploy.Deployment.AssumedLink]
@@ -51,7 +51,7 @@ type calibratedPool struct {
 // measuredByUser reports whether the user's own measurements cover the pool.
 func (c *calibratedPool) measuredByUser() bool { return c.hasCorrection && !c.isCarriedOver }
 
-// rangeOf returns the error range of a metric.
+// rangeOf returns the error range of a metric, which the user's own measurements may narrow.
 func (c *calibratedPool) rangeOf(metric string) calibration.Range {
 	correctionHolds := c.measuredByUser() || (c.hasCorrection && c.Unmeasured() == "")
 	if metric == calibration.TPOT && correctionHolds {
@@ -79,7 +79,8 @@ func isDisaggregated(pools []calibratedPool) bool {
 	return slices.ContainsFunc(pools, func(c calibratedPool) bool { return c.Traits&calibration.Disaggregated != 0 })
 }
 
-// unmeasuredFindings returns at most one finding, with every reason why the times of some pools are less certain.
+// unmeasuredFindings returns at most one finding, which says why the predicted times of the pools are less certain than
+// usual.
 func unmeasuredFindings(pools []calibratedPool) (findings metrics.Findings) {
 	var modelWarning string
 	if slices.ContainsFunc(pools, func(c calibratedPool) bool { return c.IsThinlyMeasured() && !c.hasCorrection }) {
@@ -156,7 +157,6 @@ func (p *Plan) Traits(pool *Pool) (traits calibration.Traits) {
 	return traits
 }
 
-// widestRange returns the widest range of a metric among some pools.
 func widestRange(pools []calibratedPool, metric string) (widest calibration.Range) {
 	for i := range pools {
 		if r := pools[i].rangeOf(metric); i == 0 || r.High/r.Low > widest.High/widest.Low {
@@ -166,7 +166,7 @@ func widestRange(pools []calibratedPool, metric string) (widest calibration.Rang
 	return widest
 }
 
-// calibratedAs returns the engine whose published measurements correct the pool's passes, or "".
+// calibratedAs returns the engine whose published measurements calibrate the pool's pass times, or "".
 func (p *Pool) calibratedAs() string {
 	if !p.UsesRoofline() || p.Latency.Calibration == "off" {
 		return ""

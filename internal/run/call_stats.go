@@ -17,7 +17,8 @@ type callStats struct {
 	ranges          []routing.Bucket
 }
 
-// bucketCalls counts the calls in a bucket's range, and those that it served beyond its model's context.
+// bucketCalls counts the calls in a bucket's length range, and the calls that the bucket served although they exceed
+// its model's context.
 type bucketCalls struct {
 	pool          *Pool // the one that generates the output
 	model         string
@@ -100,9 +101,7 @@ func (c *callStats) coldBucketFindings(s *routing.GlobalSettings, findings *metr
 		if b.numInRange >= minRequests && 10*b.numRoutedHere < b.numInRange {
 			findings.Add("cold_bucket",
 				"Bucket %s got %d of the %d requests in its range, because bucket_score prefers the other buckets, which have cached their prefixes: %s.",
-				c.ranges[i].Name,
-				b.numRoutedHere,
-				b.numInRange,
+				c.ranges[i].Name, b.numRoutedHere, b.numInRange,
 				advice.On("cluster.global_router.cache_weight",
 					"lower cluster.global_router.cache_weight, or raise length_penalty_weight"))
 		}

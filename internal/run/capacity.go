@@ -12,17 +12,18 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// This file tells whether a fleet can keep a rate up. A queue that grows by a few percent of the arrivals looks like
-// chance, and takes hours to reach a loose TTFT limit. The throughput of a full fleet shows it at once.
+// This file decides whether a fleet can sustain an arrival rate. A queue that grows by a few percent of the arrivals
+// looks like noise, and takes hours to reach a loose TTFT limit. A second run that fills the fleet measures its maximum
+// throughput, which shows such an overload at once.
 const (
-	// maxUtilization is the fraction of that throughput which a steady rate may take.
+	// maxUtilization is the fraction of the maximum throughput that a steady rate may use.
 	maxUtilization = 0.98
 	// fillFactor is the multiple of the rate that fills the fleet. One burst of all calls would do so too, but
 	// routers and prefix caches would then work as under no steady load.
 	fillFactor = 1.1
 
-	// The full fleet runs for fillServiceTimes times the service time of a call, within these numbers of calls. Assumed
-	// traffic needs more, because its lengths do not repeat.
+	// The second run lasts fillServiceTimes times the service time of a call, but has between minFillCalls and
+	// maxFillCalls calls. Assumed traffic has a higher minimum, because its lengths do not repeat.
 	fillServiceTimes    = 40
 	minFillCalls        = 1000
 	minAssumedFillCalls = 20_000
@@ -32,17 +33,24 @@ const (
 	fillSeed = 43
 )
 
-// CapacityCheck says when a second run measures the throughput of the full fleet. A rate near that counts as saturated.
+// CapacityCheck says when a second run measures the fleet's maximum throughput. A rate near that maximum counts as
+// saturated.
 type CapacityCheck uint8
 
-// The first two also check a run that had a long queue, or has the finding concurrency_cap.
+// IfCrowded and IfBusy also check any run that had a long queue, or that has the finding concurrency_cap.
 const (
-	IfCrowded CapacityCheck = iota // on clear signs of a full fleet: for a short run, which the second would far outlast
-	IfBusy                         // whenever the fleet may be full: for repeated traffic, which stands for an endless load
-	Never                          // for the inner trials of a search, whose answer is confirmed later
+	// IfCrowded checks on clear signs of a full fleet. It suits a short run, which the second run would far outlast.
+	IfCrowded CapacityCheck = iota
+
+	// IfBusy checks whenever the fleet may be full. It suits repeated traffic, which represents an endless load.
+	IfBusy
+
+	// Never is for the inner trials of a search, whose answer is confirmed later.
+	Never
 )
 
-// hasLastingRate reports whether the run shows only the beginning of a load that goes on at a rate.
+// hasLastingRate reports whether the run shows only the beginning of a load that continues at a steady rate, so that
+// its capacity is worth checking. It is always false under [Never].
 func (s *Simulation) hasLastingRate() bool {
 	p := s.original.plan
 	// The calls of agents wait for each other, so they have no rate of their own.
@@ -56,13 +64,15 @@ func (s *Simulation) hasLastingRate() bool {
 	return p.Arrival.Rate != nil && !work.EndedByLimit(s.driver)
 }
 
-// isBrief reports whether the run is one of short generated requests, which ends before a slight overload has built a queue.
+// isBrief reports whether the run has short generated requests and a shortened window, so that it ends before a slight
+// overload has built a queue.
 func (s *Simulation) isBrief() bool {
 	p := s.original.plan
 	return p.Assumed.SuitsBriefRun(&p.Arrival) && p.Assumed.MayRunBriefly
 }
 
-// checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
+// checkCapacity marks a run as saturated if its rate is too near the fleet's maximum throughput. It measures that
+// throughput only if the fleet may be full and the run is not already overloaded.
 func (s *Simulation) checkCapacity(ctx context.Context, result *Result) error {
 	summary := result.Summary
 	pressure := s.observer.pressure
@@ -85,8 +95,8 @@ func (s *Simulation) checkCapacity(ctx context.Context, result *Result) error {
 	return nil
 }
 
-// measureCapacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor],
-// and the calls that have filled it.
+// measureCapacity reruns the plan under a higher load. It returns the fleet's maximum throughput as a multiple of the
+// original load, up to about [fillFactor], and the calls of the rerun.
 func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summary) (float64, []requestSpan, error) {
 	plan := *s.original.plan
 	plan.Limits = workload.Limits{}
@@ -115,8 +125,7 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 
 	// A trace is repeated until it has enough calls, and the first third of the copies warms the fleet up.
 	if plan.Assumed == nil {
-		variation.Copies = max(3,
-			int(math.Ceil(wantedCalls*float64(max(1, variation.Copies))/float64(s.Calls()))))
+		variation.Copies = max(3, int(math.Ceil(wantedCalls*float64(max(1, variation.Copies))/float64(s.Calls()))))
 		calls, err := s.requestSpans(ctx, &plan, variation)
 		if err != nil {
 			return 0, nil, err
@@ -146,12 +155,12 @@ func (s *Simulation) measureCapacity(ctx context.Context, summary *metrics.Summa
 	return served * float64(arrived) / (rate * windowS), calls, err // conversations that wait send fewer calls
 }
 
-// requestSpan is the stay of a call in a bucket.
+// requestSpan is the time that a call spent in a bucket, with the call's size.
 type requestSpan struct {
 	arrivalMs, endMs          float64
 	bucket                    int32
 	inputTokens, outputTokens int32
-	// These are the call's waits under P/D disaggregation. Both are NaN unless it has passed through both pools.
+	// The waits for the pools under P/D disaggregation. Both are NaN unless the call has passed through both pools.
 	prefillWaitMs, decodeWaitMs float32
 }
 
@@ -164,22 +173,17 @@ func (s *Simulation) requestSpans(ctx context.Context, p *Plan, v Variation) (ca
 		Row: func(r *metrics.Row) {
 			prefillMs, decodeMs := poolWaitsMs(r)
 			calls = append(calls, requestSpan{
-				r.ArrivalMs,
-				r.EndMs,
-				r.Bucket,
-				r.InputTokens,
-				r.OutputTokens,
-				float32(prefillMs),
-				float32(decodeMs),
+				r.ArrivalMs, r.EndMs, r.Bucket, r.InputTokens, r.OutputTokens,
+				float32(prefillMs), float32(decodeMs),
 			})
 		},
 	})
 	return calls, cmp.Or(ctx.Err(), err)
 }
 
-// servedFraction returns the work that ends in a period as a fraction of the work that arrives in it, and the calls
-// that arrive. It is the lowest fraction of any bucket's input or output tokens, since a scheduler may put off the
-// large calls.
+// servedFraction returns the tokens of the calls that end in (fromMs, toMs] as a fraction of the tokens that arrive in
+// that period, and the number of arrivals. It takes the lowest fraction of any bucket's input or output tokens, because
+// a scheduler may postpone the large calls.
 func servedFraction(calls []requestSpan, numBuckets int, fromMs, toMs float64) (fraction float64, arrivals int) {
 	const minCalls = 200 // in a bucket with fewer, single calls would decide
 	type work struct{ calls, input, output float64 }

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// fitWarningCodes are the findings of a fit that bear on every run with its correction.
+// fitWarningCodes are the codes of a fit's findings that concern every run that uses its correction.
 var fitWarningCodes = []string{
 	"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out",
 }
@@ -32,8 +32,7 @@ func (p *Pool) CorrectionFindings() (findings metrics.Findings) {
 	if !c.Applies {
 		findings.Add("fit_not_applied",
 			"%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
-			c.File, c.For, p.ModelName(), p.GPUName(),
-			cmp.Or(p.Latency.Engine, p.Engine.Backend))
+			c.File, c.For, p.ModelName(), p.GPUName(), cmp.Or(p.Latency.Engine, p.Engine.Backend))
 		return findings
 	}
 
@@ -45,8 +44,8 @@ func (p *Pool) CorrectionFindings() (findings metrics.Findings) {
 	return append(findings, fitWarnings(c)...)
 }
 
-// fitWarnings returns the warnings of a fit under one opening sentence. Those of one code share a finding, because
-// summaries of many runs keep one finding of each code.
+// fitWarnings returns the warnings of a fit under one opening sentence. Warnings with the same code are merged, because
+// summaries of many runs keep only one finding of each code.
 func fitWarnings(c *predict.Correction) (findings metrics.Findings) {
 	opening := fmt.Sprintf("The fit of %s, with its factor of %.2f, is in doubt.", c.File, c.Card.Weights[0])
 	for _, code := range fitWarningCodes {
@@ -80,8 +79,9 @@ func (p *Pool) Hardware() string {
 		p.Sharded.Model.Name, p.GPU.Name, p.Sharded.Layout, p.Sharded.Weights)
 }
 
-// fixedTimesFindings says if a model that was fitted to forward passes lends its times to hardware that it may not
-// have measured. One that was fitted with a GPU and a model refuses others.
+// fixedTimesFindings warns if a latency model that was fitted to forward passes is used for hardware that it may not
+// have measured. A model that was fitted with a named GPU and language model needs no warning, because it refuses other
+// hardware.
 func (p *Pool) fixedTimesFindings() (findings metrics.Findings) {
 	if p.Latency.Model != "fitted" || p.Hardware() == "" {
 		return nil
@@ -100,7 +100,8 @@ func (p *Pool) fixedTimesFindings() (findings metrics.Findings) {
 	return findings
 }
 
-// fasterOrSlower says how the measured servers differ from the prediction, with the speed-up that their fit stated.
+// fasterOrSlower says how the measured servers differ from the prediction. The prediction includes any speedup in the
+// settings of the fit.
 func fasterOrSlower(c *predict.Correction) string {
 	if c.Card.Weights[0] < cmp.Or(c.Card.Settings.Speedup, 1) {
 		return "faster"
@@ -124,7 +125,8 @@ func (p *Pool) describeCorrection() string {
 	return "corrected by " + c.File
 }
 
-// TextEffect says how text changes the loads of a correction that were random tokens, or returns "" without any.
+// TextEffect says how TPOT would change if the loads that a correction measured with random tokens had text instead. It
+// returns "" if there are no such loads.
 func TextEffect(c *fit.Card) string {
 	var ratios []float64
 	for _, p := range cmp.Or(c.Requests, &fit.RequestCard{}).Points {
@@ -140,13 +142,14 @@ func TextEffect(c *fit.Card) string {
 	return "TPOT " + strings.Join(slices.Compact(ends), " to ")
 }
 
-// AssumesText reports whether the pool has the experts of text by default, although its correction measured those of
-// random tokens.
+// AssumesText reports whether the pool defaults to the expert routing of text, although its correction was measured
+// with random tokens.
 func (p *Pool) AssumesText() bool {
 	return p.Corrected() && p.Latency.Routing == "" && TextEffect(p.Correction().Card) != ""
 }
 
-// DescribeRouting says which prompts choose the experts of a corrected pool, unless both it and its fit have text.
+// DescribeRouting says whether a corrected pool has the expert routing of text or of random tokens. It returns "" if
+// there is nothing to point out, as when both the pool and its fit use text.
 func (p *Pool) DescribeRouting() string {
 	switch {
 	case p.AssumesText():
@@ -159,7 +162,7 @@ func (p *Pool) DescribeRouting() string {
 	return ""
 }
 
-// correctionFactor returns the factor on the pool's passes, or 0 if it has none.
+// correctionFactor returns the factor by which a correction multiplies the pool's pass times, or 0 if none applies.
 func (p *Pool) correctionFactor() float64 {
 	if !p.Corrected() {
 		return 0

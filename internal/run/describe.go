@@ -48,7 +48,7 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 		}
 	}
 
-	if len(list) == 1 { // as with a single bucket
+	if len(list) == 1 { // a single pool is unnamed, like a single bucket
 		list[0].Name = ""
 	}
 	return list
@@ -71,15 +71,13 @@ func DescribeSystem(plan *Plan) string {
 	hasScaling := false
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		instanceKinds, sizes =
-			append(instanceKinds, p.Describe()),
-			append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
+		instanceKinds, sizes = append(instanceKinds, p.Describe()), append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
 		poolTexts = append(poolTexts, p.Name+": "+describeInstances(p.Instances, instanceKinds[i]))
 		instances, gpus = instances+p.Instances, gpus+int64(p.Instances)*p.GPUs()
 		hasScaling = hasScaling || p.Scaling.Policy != fleet.None
 	}
 
-	// Pools of one kind of instance share a description, which their sizes follow.
+	// If all pools have the same kind of instance, describe it once and then list the sizes of the pools.
 	text := describeInstances(instances, instanceKinds[0])
 	if len(slices.Compact(instanceKinds)) > 1 {
 		text = strings.Join(poolTexts, "; ")
@@ -111,12 +109,9 @@ func DescribeSystem(plan *Plan) string {
 	if links := describePools(plan, func(p *Pool) string { return p.DescribeLink(&plan.Transfer) }); links != "" {
 		text += "; KV transfers: " + links
 	}
-	return human.Join(
-		"; ",
-		text,
+	return human.Join("; ", text,
 		describePools(plan, (*Pool).describeCorrection),
-		describePools(plan, (*Pool).DescribeRouting),
-	)
+		describePools(plan, (*Pool).DescribeRouting))
 }
 
 // DescribeDrafts names the pool's speculative decoding, or returns "".
@@ -128,7 +123,7 @@ func (p *Pool) DescribeDrafts() string {
 	return human.Plural(s.NumTokens, strings.ToUpper(s.Method)+" draft token")
 }
 
-// describeInstances formats a number of instances of a kind, which is "" if they stand for no GPU.
+// describeInstances formats n instances of one kind. kind is "" without a named GPU and model.
 func describeInstances(n int, kind string) string {
 	if kind == "" {
 		return human.Plural(n, "instance")
@@ -154,7 +149,8 @@ func describePools(plan *Plan, text func(*Pool) string) string {
 	return strings.Join(named, "; ")
 }
 
-// describeEngine names the backend and rule set, and their validation.
+// describeEngine names the backend and the rule set, what the rules were checked against, and the pool's features that
+// those checks do not cover.
 func (p *Pool) describeEngine(plan *Plan) string {
 	settings := &p.Engine
 	text := fmt.Sprintf("%s, rules %s", settings.Backend, settings.Rules)
@@ -165,7 +161,6 @@ func (p *Pool) describeEngine(plan *Plan) string {
 
 	text += "; checked against " + rules.Checked
 
-	// Collect the features of this pool that the checks of the rule set do not cover.
 	var except []string
 	if rules.Unchecked != nil && rules.Unchecked(settings) != "" {
 		except = append(except, rules.Unchecked(settings))

@@ -2,7 +2,8 @@ package run
 
 import "github.com/reprise-sim/reprise/internal/text/invalid"
 
-// PoolError is an error in the settings of one pool. Its keys are those of the common sections.
+// PoolError is an error in the settings of one pool. It names keys as in the common sections, such as engine, even if
+// the pool overrides them.
 type PoolError struct {
 	Pool int // index in [Plan.Pools]
 	Err  error
@@ -11,7 +12,7 @@ type PoolError struct {
 func (e *PoolError) Error() string { return e.Err.Error() }
 func (e *PoolError) Unwrap() error { return e.Err }
 
-// PoolErrors lists the errors of pools that err joins.
+// PoolErrors returns each [PoolError] in err, which may be a tree of joined errors.
 func PoolErrors(err error) (poolErrs []*PoolError) {
 	switch e := err.(type) {
 	case *PoolError:
@@ -24,7 +25,7 @@ func PoolErrors(err error) (poolErrs []*PoolError) {
 	return poolErrs
 }
 
-// inPool attributes an error in a section to a pool. It keeps nil.
+// inPool attributes an error in a section to a pool. It returns nil if err is nil.
 func inPool(pool int, section string, err error) error {
 	if err == nil {
 		return nil

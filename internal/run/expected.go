@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// addExpectedRanges gives a finished run its ranges on real servers, if its latency model has any.
+// addExpectedRanges adds the ranges in which the metrics of real servers are expected to lie, if the run's latency
+// model has error ranges.
 func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 	summary := result.Summary
 	if result.Info.Expected == nil || summary.Accounting.Completed == 0 {
@@ -29,8 +30,7 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 		result.Info.ExpectedInBrief += "; " + line
 	}
 	if end := study.EndRange(summary.DurationMs, summary.Expected); end != "" &&
-		summary.Load.IsJob() &&
-		!result.Info.Interrupted {
+		summary.Load.IsJob() && !result.Info.Interrupted {
 		result.Info.Expected = append(result.Info.Expected, "end of the job: expect "+end+", by the range of TPOT")
 		result.Info.ExpectedInBrief += "; the job may take " + end
 	}
@@ -50,7 +50,8 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 	}
 }
 
-// scaledInterval returns the range from low to high times a predicted metric, or nil if a run lacks that metric.
+// scaledInterval returns the range from low*predicted to high*predicted. It returns nil unless predicted is positive
+// and finite.
 func scaledInterval(predicted, low, high float64) *metrics.Interval {
 	if !(predicted > 0) || math.IsInf(predicted, 0) {
 		return nil
@@ -58,7 +59,8 @@ func scaledInterval(predicted, low, high float64) *metrics.Interval {
 	return &metrics.Interval{Predicted: predicted, Low: low * predicted, High: high * predicted}
 }
 
-// describeOutput formats the range of a throughput, and that of the cost of a million tokens, which may be nil.
+// describeOutput formats the range of a throughput and, unless perMillion is nil, the range of the cost of a million
+// tokens.
 func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
 	text := formatRangeEnd(rate.Low) + " to " + formatRangeEnd(rate.High) + " output tok/s"
 	minFactor, maxFactor := rate.Predicted/rate.High, rate.Predicted/rate.Low
@@ -66,8 +68,7 @@ func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
 	case c == nil:
 		return text
 	case c.USD != nil:
-		return text + ", at $" + human.Number(*c.USD*minFactor) + " to $" +
-			human.Number(*c.USD*maxFactor) + " per million"
+		return text + ", at $" + human.Number(*c.USD*minFactor) + " to $" + human.Number(*c.USD*maxFactor) + " per million"
 	default:
 		return text + ", at " + formatRangeEnd(c.GPUHours*minFactor) + " to " +
 			formatRangeEnd(c.GPUHours*maxFactor) + " GPU-hours per million"
@@ -78,9 +79,9 @@ func isClosedLoop(l *metrics.Load) bool {
 	return l != nil && l.Rate == nil && (l.Users != nil || l.Concurrency != nil)
 }
 
-// outputRange returns the throughput that follows from the range of the passes, or nil if the arrivals set the
-// throughput. An overloaded fleet is as much slower as its passes. In a closed loop, only the time that a task
-// spends in the model changes.
+// outputRange returns the range of the throughput that follows from the error range of the pass times, or nil if the
+// arrivals set the throughput. An overloaded fleet slows down in proportion to its passes. In a closed loop, only the
+// time that a task spends in the model changes.
 func outputRange(s *metrics.Summary, passError calibration.Range) *metrics.Interval {
 	load := s.Load
 	isClosed := isClosedLoop(load)
@@ -99,7 +100,7 @@ func outputRange(s *metrics.Summary, passError calibration.Range) *metrics.Inter
 
 func isSaturated(s *metrics.Summary) bool { return s.Saturation.State != nil && *s.Saturation.State }
 
-// describeCaches says how many requests of the run's mean length each pool's cache holds.
+// describeCaches adds to the summary how many requests of the run's mean length each pool's KV cache holds.
 func describeCaches(p *Plan, s *metrics.Summary) {
 	for i := range p.Pools {
 		pool := &p.Pools[i]

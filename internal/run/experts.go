@@ -41,7 +41,8 @@ func (s *service) countExperts(t trace.Trace) error {
 	return nil
 }
 
-// countExperts returns the ids from which the pool's pass times are predicted, or nil, and adapts its model.
+// countExperts rebuilds the pool's latency model for the recorded expert ids, and returns the ids. It returns nil if
+// the pool does not use them.
 func (p *Pool) countExperts(open func() (*moe.Recording, error), findings *metrics.Findings) (*moe.Recording, error) {
 	l := p.Latency
 	experts := cmp.Or(l.Experts, &latency.Experts{})
@@ -135,8 +136,8 @@ func (m *expertCountingModel) Step(ranks []latency.Pass) (latency.Duration, erro
 	return latency.Step(m.Model, ranks)
 }
 
-// withExpertIDs attaches expert ids to the passes of a step. An instance also times partial steps; these
-// get no ids and use the profile.
+// withExpertIDs attaches the expert counts of a whole step to its first pass. An instance also asks for the time of a
+// part of a step; such passes get no counts, and use the expert profile.
 func (m *expertCountingModel) withExpertIDs(ranks ...latency.Pass) ([]latency.Pass, error) {
 	m.shares = m.instance.Shares(m.shares[:0])
 	missingTokens := int64(0)

@@ -22,7 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// planFindings returns what can be said of a plan before it sees a call.
+// planFindings returns the findings that do not depend on the traffic.
 func planFindings(plan *Plan) (findings metrics.Findings) {
 	for i := range plan.Pools {
 		pool := &plan.Pools[i]
@@ -54,8 +54,7 @@ func planFindings(plan *Plan) (findings metrics.Findings) {
 		if pool.AssumesDeepEP() {
 			findings.Add("assumed_all2all",
 				"Tokens reach the experts on %d GPUs by DeepEP, as is usual at that size, but %s needs a flag for it: %s.",
-				sharded.Layout.ExpertEP,
-				pool.Engine.Backend,
+				sharded.Layout.ExpertEP, pool.Engine.Backend,
 				advice.On("latency.all2all_backend",
 					"set latency.all2all_backend to deepep, or to auto for a server without the flag"))
 		}
@@ -86,7 +85,8 @@ func (p *Plan) routesByPrefix() bool {
 	return p.GlobalRouter.Without(routing.Content) != nil || slices.ContainsFunc(p.Pools, readsPrompts)
 }
 
-// MayFindMoreHits reports whether a router that seeks cache hits gets traffic with the hits of one that did not.
+// MayFindMoreHits reports whether a real router may find more cache hits than the run shows: a router of the plan seeks
+// hits, but t was rebuilt from the hits of a router that ignores prompts.
 func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 	isLowerBound := slices.ContainsFunc(t.Report().Assumptions, func(a trace.Assumption) bool {
 		return a.Name == tasks.TodaysHits
@@ -94,8 +94,7 @@ func (p *Plan) MayFindMoreHits(t trace.Trace) bool {
 	return isLowerBound && slices.ContainsFunc(p.Pools, func(pool Pool) bool { return pool.SeeksHits() })
 }
 
-// traceFindings adds what the trace's reader assumed, and the settings that this trace gives nothing
-// to act on.
+// traceFindings adds the assumptions of the trace's reader, and the settings that have no effect on this trace.
 func traceFindings(plan *Plan, t trace.Trace, findings *metrics.Findings) error {
 	arrival := &plan.Arrival
 	usesTraceTimes := arrival.Mode == workload.ModeTrace && arrival.DrawnArrivals() == nil
@@ -194,11 +193,7 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 		findings.Join(metrics.NoEffect("The CPU offload cache in cluster.cache",
 			"this trace has lengths only and no request was preempted, so nothing is loaded again"))
 	}
-	if t != nil &&
-		LengthsOnly(t) &&
-		plan.Cache.Store.On() &&
-		summary.Preemptions == 0 &&
-		summary.Faults == nil {
+	if t != nil && LengthsOnly(t) && plan.Cache.Store.On() && summary.Preemptions == 0 && summary.Faults == nil {
 		findings.Join(metrics.NoEffect("cluster.cache.storage",
 			"this trace has lengths only and no request was preempted, so nothing is read again"))
 	}
@@ -215,9 +210,8 @@ func contextFindings(c *callStats, findings *metrics.Findings) {
 			continue
 		}
 
-		remedy := advice.On("engine.max_model_len", "set engine.max_model_len=%d to refuse them as a real server does",
-			b.contextTokens).
-			To(b.contextTokens)
+		remedy := advice.On("engine.max_model_len",
+			"set engine.max_model_len=%d to refuse them as a real server does", b.contextTokens).To(b.contextTokens)
 		if n := b.pool.Engine.MaxModelLen; n != nil {
 			remedy = advice.On("latency.max_position_embeddings",
 				"a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json, or set latency.max_position_embeddings",

@@ -43,7 +43,9 @@ func newFleet(plan *Plan, newPolicy func(string, fleet.Setup) (fleet.Policy, err
 			All:      f.pools,
 			SLA:      plan.SLA,
 		}
-		if router := &plan.Pools[i].Router; router.Mode == "llm_d" { // one detector serves its filter and its gauge, and sees each DP rank
+
+		// llm-d's filter and its scaling gauge share one saturation detector, whose thresholds are per DP rank.
+		if router := &plan.Pools[i].Router; router.Mode == "llm_d" {
 			setup.SaturatedQueue = float64(router.QueueDepthThreshold) * float64(plan.Pools[i].Engine.DPSize)
 			setup.SaturatedKVUsage = router.KVCacheUtilThreshold
 		}
@@ -101,10 +103,7 @@ func (f *fleetRun) checkSchedules() error {
 		if ranks > cluster.MaxRanks {
 			tooMany := usererr.New(
 				"the target of %d instances in %s gives the fleet %s data-parallel ranks, but only %s fit in memory",
-				schedule.Peak(),
-				p.Scaling.Path,
-				human.Count(float64(ranks)),
-				human.Count(cluster.MaxRanks)).
+				schedule.Peak(), p.Scaling.Path, human.Count(float64(ranks)), human.Count(cluster.MaxRanks)).
 				Remedy("Lower that target, or %s, which is %d.", usererr.Key("engine.dp_size"), p.Engine.DPSize)
 			return inPool(s.Pools[0], "cluster.scaling", invalid.Setting("path", p.Scaling.Path, tooMany))
 		}
@@ -114,7 +113,7 @@ func (f *fleetRun) checkSchedules() error {
 
 func (f *fleetRun) hasScalingOrFaults() bool { return len(f.scalers)+len(f.faults) > 0 }
 
-// attachController attaches a controller that changes the service's instances.
+// attachController attaches the controller that applies scaling decisions and faults to the instances of s.
 func (f *fleetRun) attachController(s *service) (err error) {
 	files := s.observer.files
 	setup := cluster.FleetSetup{Scalers: f.scalers, Faults: f.faults, Orders: func(o *fleet.Order) error {
@@ -148,7 +147,7 @@ func (f *fleetRun) attachController(s *service) (err error) {
 	return files.StartOrders()
 }
 
-// findings collects what the policies have to say.
+// findings collects the findings of the scaling policies.
 func (f *fleetRun) findings() (findings metrics.Findings) {
 	for _, s := range f.scalers {
 		r, ok := s.Policy.(fleet.Reporter)
@@ -167,7 +166,7 @@ func (f *fleetRun) poolOf(u *metrics.Use) int {
 	})
 }
 
-// addGPUTime adds the GPU time of its instances to run.
+// addGPUTime fills in the GPU time of each instance of run, and the totals for prefill and decode.
 func (f *fleetRun) addGPUTime(run *metrics.Run, clockMs float64) {
 	var decode, prefill roleUsage // as in AISimulate, aggregated instances count as decode
 	for i := range run.Uses {
@@ -179,7 +178,7 @@ func (f *fleetRun) addGPUTime(run *metrics.Run, clockMs float64) {
 		pool := f.poolOf(use)
 		gpus, absentMs := f.plan.Pools[pool].GPUs(), use.AbsentMs(clockMs)
 
-		// Only sums are used, so a pool's first instance bears the time of all its failed instances.
+		// Only sums are used, so the paid time of all failed instances of a pool is charged to its first instance.
 		if i == 0 || pool != f.poolOf(&run.Uses[i-1]) {
 			absentMs -= f.bill.FailedMs(pool, clockMs)
 		}
@@ -201,8 +200,8 @@ type roleUsage struct {
 	absentGPUMs   float64
 }
 
-// toFleet describes the instances. If their GPUs do not divide evenly among them, each GPU
-// counts as a worker, so that the GPU-hours are right.
+// toFleet converts the usage to worker-seconds. If the GPUs do not divide evenly among the instances, each GPU counts
+// as a worker, so that the GPU-hours are right.
 func (r roleUsage) toFleet(clockMs float64) metrics.Fleet {
 	if r.workers == 0 {
 		return metrics.Fleet{}
@@ -218,8 +217,9 @@ func (r roleUsage) toFleet(clockMs float64) metrics.Fleet {
 	}
 }
 
-// priceSteadyLoad takes the cost of tokens from the measured rates, if Reprise added a start and an end
-// to the load. The fleet is mostly idle in those, and a real one has neither.
+// priceSteadyLoad computes the cost per token from the rates in the measured window, if the load is one of users or of
+// assumed traffic. Reprise adds a start and an end to such a load, during which the fleet is mostly idle. A real steady
+// load has neither.
 func priceSteadyLoad(summary *metrics.Summary, clockMs float64) {
 	if summary.Load.Users == nil && summary.Load.Assumed == nil {
 		return

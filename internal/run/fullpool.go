@@ -7,7 +7,7 @@ import (
 )
 
 // poolWaitsMs returns how long a request has waited for the prefill pool and for the decode pool. Both are NaN unless it
-// has passed through those.
+// has passed through both pools.
 func poolWaitsMs(r *metrics.Row) (prefill, decode float64) {
 	h := r.Handoff
 	if h == nil || math.IsNaN(h.DecodeAdmitMs) {
@@ -21,11 +21,12 @@ func poolWaitsMs(r *metrics.Row) (prefill, decode float64) {
 	return r.AdmitMs - r.SubmitMs, blockWaitMs + h.DecodeAdmitMs - h.ActivatedMs
 }
 
-// fullPool returns the pool that has limited a P/D split at full load, or [metrics.Aggregated] if there was no split.
-// A full decode pool also holds up the prefill pool, which keeps each prompt's blocks until they are fetched, and it
-// may only slow down as its batches grow. So the prefill pool is full only if calls wait for it alone.
+// fullPool returns the pool that limited a P/D split at full load, or [metrics.Aggregated] if no call was handed off. A
+// full decode pool also holds up the prefill pool, which keeps each prompt's blocks until they are fetched. And a full
+// decode pool may have no queue, but just slow down as its batches grow. So the prefill pool counts as full only if
+// calls wait for it and not for the decode pool.
 func fullPool(calls []requestSpan) metrics.Pool {
-	const longWaitMs = 1000 // far more than the rest of a pass, for which a call waits in any pool
+	const longWaitMs = 1000 // far more than the wait for the current pass, which calls have in any pool
 	var handedOff, prefillMs, decodeMs float64
 	for _, c := range calls {
 		if !math.IsNaN(float64(c.decodeWaitMs)) {

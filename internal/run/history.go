@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// historyReuse holds the tokens of history per ms that calls looked for in the cache, and those that they found.
+// historyReuse holds the rates, in tokens per ms, at which calls looked up and hit session history of one age.
 type historyReuse struct{ ageMs, lookupRate, hitRate float64 }
 
 // StartsWarm reports whether sessions that began before a log may find their history cached.
@@ -20,9 +20,9 @@ func (p *Plan) StartsWarm(t trace.Trace) bool {
 	return asLogged && !p.PredictsReplay && t.Report().OpeningMs > 0
 }
 
-// measureHistories decides which sessions that began before a log find their history cached. That depends on
-// the router and the caches, so the log's opening runs first with all of them cached, and shows how often
-// the later turns hit on this fleet (docs/design/logs.md 1).
+// measureHistories decides which sessions that began before a log find their history cached. The answer depends on the
+// router and the caches. So the start of the log, its opening, runs first with all such histories cached, and shows how
+// often later turns hit on this fleet (docs/design/logs.md 1).
 func (s *Simulation) measureHistories(ctx context.Context) error {
 	plan := *s.original.plan
 	if !plan.StartsWarm(s.original.trace) || s.options.isHistoryCached != nil {
@@ -52,8 +52,8 @@ func (s *Simulation) measureHistories(ctx context.Context) error {
 		}
 	}
 
-	// The opening may not run alone, as when a small scale keeps none of its sessions. Then nothing shows that
-	// histories would hit, and the run itself reports any error that is also its own.
+	// The opening can fail on its own, as when a small scale keeps none of its sessions. Then there is no evidence that
+	// histories would hit. If the error concerns the main run too, that run reports it.
 	if _, err := Rows(ctx, &plan, opening, options); err == nil {
 		s.options.isHistoryCached = historyHitRule(reusesOf(lookups, spanMs))
 	}
@@ -66,8 +66,9 @@ type historyLookup struct {
 	cachedTokens int32
 }
 
-// reusesOf weights the lookups of an opening by the time in which it can show them. It shows think times up to
-// its longest one. Sessions that appear later stand for the longer think times, which count as misses.
+// reusesOf turns the lookups of an opening into rates, by dividing each by the time during which a lookup of its age
+// could be observed. The opening shows think times only up to a limit. Sessions from before the log that first appear
+// after that limit represent the longer think times, which count as misses.
 func reusesOf(lookups []historyLookup, spanMs float64) (reuses []historyReuse) {
 	const maxShownFraction = 0.9 // of the span; beyond that, a single turn would outweigh the others
 	shownMs := spanMs / 2
@@ -92,7 +93,8 @@ func reusesOf(lookups []historyLookup, spanMs float64) (reuses []historyReuse) {
 	return reuses
 }
 
-// historyHitRule lets histories from before the log hit as often as the reuses that were at least as old.
+// historyHitRule returns a function that decides whether a history from before the log is cached. Such histories hit as
+// often as the reuses that were at least as old. It modifies reuses.
 func historyHitRule(reuses []historyReuse) func(*trace.Node) bool {
 	// Make each entry the sum of all reuses that are at least as old.
 	slices.SortStableFunc(reuses, func(a, b historyReuse) int { return cmp.Compare(a.ageMs, b.ageMs) })
@@ -105,9 +107,7 @@ func historyHitRule(reuses []historyReuse) func(*trace.Node) bool {
 	owedHits := 0.0
 	return func(n *trace.Node) bool {
 		h := n.Details.History
-		i := sort.Search(len(reuses), func(i int) bool {
-			return reuses[i].ageMs >= h.AgeMs
-		})
+		i := sort.Search(len(reuses), func(i int) bool { return reuses[i].ageMs >= h.AgeMs })
 		if !h.BeforeLog || i == len(reuses) {
 			return false
 		}

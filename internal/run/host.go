@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// HostBlocks returns how many KV blocks the host memory of one rank holds, if so many ranks share that of an
-// instance.
+// HostBlocks returns how many KV blocks the host memory of one rank holds. ranks is the number of ranks that share the
+// host memory of an instance.
 func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) int {
 	e, blocks := &d.Engine, float64(cache.L1Blocks)
 	tokenBytes, resumeBytes := d.StoredBytes()
@@ -29,7 +29,7 @@ func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) i
 	return int(min(blocks, math.MaxInt32))
 }
 
-// HostGiB returns the host memory of an instance that holds a multiple of the KV cache on its GPUs. It is 0
+// HostGiB returns the host memory that an instance needs to hold cache.L1Ratio times the KV cache on its GPUs. It is 0
 // if the size of a token is not known.
 func (p *Pool) HostGiB(cache *cluster.CacheSettings) float64 {
 	tokenBytes, _ := p.StoredBytes()
@@ -42,8 +42,8 @@ func deviceBlocks(e *engine.Settings) int {
 	return e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize) / e.BlockSize
 }
 
-// cacheSettings returns the settings of the cache tiers for the pool. It has its own bandwidth, and no store if it
-// only decodes. Under SGLang or without prefix caching it then has no host memory either.
+// cacheSettings adapts the plan's cache tiers to the pool, which may derive its own host bandwidth. A decode pool has
+// no store, and under SGLang or without prefix caching it has no host cache either.
 func (p *Pool) cacheSettings(plan *Plan) cluster.CacheSettings {
 	cache := plan.Cache
 	if plan.DerivesHostGBps {
@@ -53,7 +53,9 @@ func (p *Pool) cacheSettings(plan *Plan) cluster.CacheSettings {
 	if p.Role == metrics.DecodePool {
 		cache.Store = nil
 	}
-	lacksPrefixes := p.underSGLang() || !p.Engine.EnablePrefixCaching // a decode server of SGLang turns its radix cache off
+
+	// A decode server of SGLang turns its radix cache off.
+	lacksPrefixes := p.underSGLang() || !p.Engine.EnablePrefixCaching
 	if p.Role == metrics.DecodePool && lacksPrefixes {
 		cache.L1Blocks = 0
 		cache.L1GiB = 0
@@ -74,7 +76,8 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 	tiers.KeepsOutputs = p.underSGLang()
 	tiers.KeepsHits = p.UnderVLLM()
 
-	if cache.Host() && cache.WritesBack() { // the host drops what the GPU has first, so the two add up
+	// Under write-back, the host first evicts blocks that the GPU also holds, so the two capacities add up.
+	if cache.Host() && cache.WritesBack() {
 		tiers.DeviceBlocks = deviceBlocks(&p.Engine)
 		tiers.HostBlocks = min(tiers.HostBlocks+tiers.DeviceBlocks, math.MaxInt32)
 	}
@@ -89,9 +92,9 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 // underSGLang reports whether the pool follows SGLang's own rules, and so those of HiCache.
 func (p *Pool) underSGLang() bool { return strings.HasPrefix(p.Engine.Rules, "sglang") }
 
-// storeMs returns the time that a pass waits for each prompt token to reach the host memory, as under
-// LMCache (LMCacheConnectorV1.wait_for_save). A rate of 0, which stored runs have, stands for that of loads
-// on a named GPU, unless the model has windows or states.
+// storeMs returns the time that a pass waits for each prompt token to reach the host memory, as under LMCache
+// (LMCacheConnectorV1.wait_for_save). Saved runs may have an L1StoreGBps of 0. On a named GPU that means the bandwidth
+// of loads, unless the model has sliding windows or recurrent states.
 func (p *Pool) storeMs(plan *Plan) float64 {
 	cache := p.cacheSettings(plan)
 	gbps := cache.L1StoreGBps

@@ -26,7 +26,7 @@ func (p *Pool) imageModel() *latency.Images {
 // ImageCalls counts the calls with images that a bucket got.
 type ImageCalls struct {
 	calls, unsizedCalls int64
-	images, tokens      int64             // of those with a size
+	images, tokens      int64             // in the calls whose image tokens are known
 	hostMsByInstance    map[int32]float64 // the work in the preprocessing queues
 }
 
@@ -64,7 +64,7 @@ func (c *ImageCalls) Priced() bool { return c.hostMsByInstance != nil }
 // hostBoundUtilization is the busy fraction above which a queue of images limits its instance.
 const hostBoundUtilization = 0.7
 
-// Findings says how a pool timed the images of a run that had totalCalls calls and lasted clockMs.
+// Findings adds findings on how pool timed the images, in a run that had totalCalls calls and lasted clockMs.
 func (c *ImageCalls) Findings(pool *Pool, totalCalls int64, clockMs float64, findings *metrics.Findings) {
 	if c.calls == 0 || pool.Role == metrics.DecodePool {
 		return
@@ -96,10 +96,8 @@ func (c *ImageCalls) Findings(pool *Pool, totalCalls int64, clockMs float64, fin
 	}
 
 	tokensPerImage := float64(c.tokens) / float64(c.images)
-	utilization := min(1, slices.Max(slices.AppendSeq(
-		[]float64{0},
-		maps.Values(c.hostMsByInstance),
-	))/clockMs/float64(model.Queues))
+	utilization := min(1,
+		slices.Max(slices.AppendSeq([]float64{0}, maps.Values(c.hostMsByInstance)))/clockMs/float64(model.Queues))
 	cost := fmt.Sprintf("An image of %s tokens takes %s of host time%s",
 		human.Short(tokensPerImage), human.Duration(tokensPerImage*(model.QueueMs+model.UnpackMs)), pool.imageBasis())
 	if utilization > hostBoundUtilization {
@@ -113,7 +111,7 @@ func (c *ImageCalls) Findings(pool *Pool, totalCalls int64, clockMs float64, fin
 	}
 }
 
-// imageSettingFindings names the settings for images that a run does not model, or that it gives nothing to act on.
+// imageSettingFindings reports the image settings that the run does not model, or that have no effect on it.
 func imageSettingFindings(plan *Plan, r *trace.Report, findings *metrics.Findings) {
 	if c := plan.Info.ServerCommand; c != nil && c.OfImages != nil && r.ImageCalls > 0 {
 		findings.Add("unmodelled_flag", "This run does not model %s of the server command: %s.",

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// missingPeakFindings names a peak FLOPS value that the weights need and a GPU file lacks, although its generation has
-// it.
+// missingPeakFindings warns if a GPU file lacks the peak FLOPS for a format of the weights, although other GPUs of its
+// generation compute in that format.
 func missingPeakFindings(pool *Pool, findings *metrics.Findings) {
 	if pool.GPU == nil || !pool.UsesRoofline() {
 		return
@@ -36,8 +36,7 @@ func missingPeakFindings(pool *Pool, findings *metrics.Findings) {
 	}
 	for _, format := range pool.Sharded.Weights {
 		siblingHasUnit := func(g hardware.GPU) bool { return g.Generation == pool.GPU.Generation && g.Multiplies(format) }
-		if peak, optional := peaks[format.Unit]; optional &&
-			peak == 0 &&
+		if peak, optional := peaks[format.Unit]; optional && peak == 0 &&
 			slices.ContainsFunc(hardware.All(), siblingHasUnit) {
 			findings.Add("missing_peak",
 				"%s has no %s, so such weights are simulated at its bf16 peak FLOPS, although other %s GPUs are faster: add that column, as in reprise catalog gpus --csv.",
@@ -46,7 +45,7 @@ func missingPeakFindings(pool *Pool, findings *metrics.Findings) {
 	}
 }
 
-// awqFindings says what --quantization awq does, since few who write it mean its slow kernel.
+// awqFindings warns about --quantization awq, because few users who write it intend to select its slow kernel.
 func awqFindings(p *Pool, findings *metrics.Findings) {
 	if p.Latency.LinearBackend != "awq" || !p.UsesRoofline() {
 		return

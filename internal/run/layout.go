@@ -15,8 +15,7 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 	switch {
 	case p.Approximated():
 		return "this model's sliding-window or Mamba layers"
-	case p.Engine.Layout != nil &&
-		(plan.Cache.Tiered() || plan.anyPool((*Pool).isPrefillPool)):
+	case p.Engine.Layout != nil && (plan.Cache.Tiered() || plan.anyPool((*Pool).isPrefillPool)):
 		return "sliding-window and Mamba layers in KV transfers and cache tiers"
 	}
 	return p.uncheckedTiers(&plan.Cache)
@@ -26,8 +25,7 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 // engines' own host memory and a store behind it, and only their hits were compared (conformance/reference).
 func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
 	compared := p.Engine.Rules == "vllm-0.36" || p.Engine.Rules == "vllm-0.35" || p.Engine.Rules == "sglang-1.0"
-	nativeOffload := cache.Host() &&
-		(!cache.WritesBack() || (p.underSGLang() && !cache.Store.On()))
+	nativeOffload := cache.Host() && (!cache.WritesBack() || (p.underSGLang() && !cache.Store.On()))
 	switch {
 	case !cache.Tiered() || p.Role == metrics.DecodePool:
 		return ""
@@ -37,7 +35,8 @@ func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
 	return "cache tiers"
 }
 
-// layoutFindings says how the cache of a model with windows or states differs from the real one.
+// layoutFindings says how the simulated cache of a model with sliding windows or Mamba states differs from the real
+// one.
 func layoutFindings(plan *Plan, p *Pool, findings *metrics.Findings) {
 	e, sharded := &p.Engine, p.Sharded
 	readsPrefixes := func() bool {

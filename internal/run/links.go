@@ -25,8 +25,8 @@ func (s *service) pairPools(prefill, decode *cluster.Cluster, source, destinatio
 	return err
 }
 
-// link returns what the transfers from or to one of the pool's instances share. It is zero if they
-// share nothing: AISimulate, whose rules stand alone without a GPU, gives each its own bandwidth.
+// link returns the network link that the KV transfers of one instance of the pool share. It is zero for an aggregated
+// pool, and under AISimulate's rules without a named GPU, which give each transfer the whole bandwidth.
 func (p *Pool) link(t *cluster.TransferSettings) cluster.Link {
 	rules, _ := p.Engine.RuleSet()
 	switch {

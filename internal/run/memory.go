@@ -14,15 +14,15 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// These lie below the heap that runs were measured to need, so that no load which fits is refused.
+// These sizes are below the measured heap use of runs, so that no load that fits in memory is refused.
 const (
 	slotBytes        = 1500 // for a user or a slot with its task
 	waitingCallBytes = 600
 	promptTokenBytes = 0.5 // for the hashes of a prompt that may share a prefix
 )
 
-// maxSlots is the limit of package workload. A load above it is left to that package's error, which is the same on
-// every machine.
+// maxSlots repeats package workload's limit on users and concurrency. A load above the limit is left to that package's
+// error, which is the same on every machine.
 const maxSlots = 1_000_000
 
 // fastestPassMs is less than any pass takes on a GPU.
@@ -64,13 +64,10 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 		Remedy("Lower the load. A part of the traffic on a part of the fleet gives the same answer.")
 }
 
-// minBacklog returns the least number of tasks that are open when the last one arrives, or 0 if that is not
-// known. It lets every batch be full and every pass be the fastest.
+// minBacklog returns a lower bound on the tasks that are unfinished when the last one arrives, or 0 if none is known.
+// It assumes that every batch is full and that every pass takes fastestPassMs.
 func minBacklog(plan *Plan, report *trace.Report) float64 {
-	if plan.Arrival.Mode != workload.ModeTrace ||
-		plan.Arrival.Capped() ||
-		plan.Arrival.Speedup != 1 ||
-		report.Untimed > 0 {
+	if plan.Arrival.Mode != workload.ModeTrace || plan.Arrival.Capped() || plan.Arrival.Speedup != 1 || report.Untimed > 0 {
 		return 0
 	}
 

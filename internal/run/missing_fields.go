@@ -57,8 +57,7 @@ func missingFieldFindings(plan *Plan, t trace.Trace, findings *metrics.Findings)
 		if len(levels) < 2 {
 			findings.Add("no_effect",
 				"%s has no effect, because all requests of the trace have the same priority: a log needs a column of whole numbers, %s.",
-				key,
-				advice.On("trace.column.priority", "which --column priority=FIELD names"))
+				key, advice.On("trace.column.priority", "which --column priority=FIELD names"))
 		}
 	}
 	return err

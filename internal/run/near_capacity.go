@@ -13,26 +13,26 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// This file tells whether the verdict "overloaded" holds within the error of the latency model. Near the
-// capacity, a small error in the passes is a large one in the waits, so no range of factors applies.
+// This file decides whether the verdict on overload holds within the error of the latency model. Near the capacity, a
+// small error in the pass times causes a large error in the waits, so no range of factors applies.
 
-// A second simulation decides it. Most runs skip that, because of the signs in [loadPressure] or because of their size.
+// A second simulation decides whether the verdict flips. Most runs skip it, because the signs in [loadPressure] are
+// clear, or because their number of calls is outside these limits.
 const (
 	minCallsToFlip  = metrics.LeastDelayed // fewer make no period of overload
 	maxCallsToRerun = 250_000
 )
 
-// flipTexts says how real servers may differ from a run with each strain, in full and in brief. A batch has no capacity
-// to be near.
+// flipTexts says how real servers may differ from a run with each strain, in full and in brief. [metrics.Batched] has
+// no entry, because such work waits by design.
 var flipTexts = map[metrics.Strain]struct{ outcome, brief string }{
-	metrics.KeptUp: {"would be overloaded", "may be overloaded at the busiest times, if slower than predicted"},
-	metrics.Peaked: {"would avoid the queue at its peak",
-		"may avoid the queue at the peak, if faster than predicted"},
+	metrics.KeptUp:     {"would be overloaded", "may be overloaded at the busiest times, if slower than predicted"},
+	metrics.Peaked:     {"would avoid the queue at its peak", "may avoid the queue at the peak, if faster than predicted"},
 	metrics.FellBehind: {"would keep up", "may keep up, but only if they are faster than predicted"},
 }
 
-// verdictMayFlip reports whether the signs of the finished run leave open that its verdict flips within the range
-// passError of its passes.
+// verdictMayFlip reports whether the verdict on overload might change if the pass times were off by a factor within
+// passError. It uses only the signs in [loadPressure], and simulates nothing.
 func (s *Simulation) verdictMayFlip(summary *metrics.Summary, passError calibration.Range) bool {
 	pressure := s.observer.pressure
 	switch strain := summary.Strain(); {
@@ -46,7 +46,8 @@ func (s *Simulation) verdictMayFlip(summary *metrics.Summary, passError calibrat
 	return !pressure.isLight(passError.High)
 }
 
-// nearCapacityLine returns the line that replaces the ranges if the verdict flips within passError, and otherwise "".
+// nearCapacityLine reruns the simulation to see whether the verdict flips within passError. If so, it returns the line
+// that replaces the ranges. It returns "" otherwise, and for a run that is too large to repeat or has a policy program.
 func (s *Simulation) nearCapacityLine(
 	ctx context.Context, summary *metrics.Summary, passError calibration.Range,
 ) string {
@@ -74,9 +75,9 @@ func (s *Simulation) nearCapacityLine(
 		flipTexts[strain].outcome, factor)
 }
 
-// peaksKeepUp reports whether the busiest periods show that the whole run would keep up with passes that take factor
-// times as long. A period that keeps up vouches for all calmer ones. If the busiest one delays too few requests to
-// count in the whole run, the next one decides.
+// peaksKeepUp reruns the busiest periods with pass times multiplied by factor, and reports whether they show that the
+// whole run would keep up. If a period keeps up, so do all calmer ones. If the busiest period is overloaded but delays
+// too few requests to count in the whole run, the next period decides.
 func (s *Simulation) peaksKeepUp(ctx context.Context, fullRun *metrics.Summary, factor float64) bool {
 	for _, period := range s.busiestPeriods() {
 		switch outcome, err := s.rerun(ctx, fullRun, factor, period); {
@@ -89,21 +90,19 @@ func (s *Simulation) peaksKeepUp(ctx context.Context, fullRun *metrics.Summary, 
 	return false
 }
 
-// busiestPeriods returns the two parts of a long run that would be overloaded first. A part that runs alone is
-// overloaded sooner than in the whole run, because its caches start cold and fewer delayed requests make 1 % of its
-// own. A run has no such parts if its calls wait for earlier ones, or if its fleet changes.
+// busiestPeriods returns the two periods of a long run that would be overloaded first. A period that runs alone is
+// overloaded sooner than within the whole run, because its caches start cold and it takes fewer delayed requests to
+// reach 1 % of its requests. The result is nil if the run cannot be cut up, as when calls wait for earlier ones or the
+// fleet changes.
 func (s *Simulation) busiestPeriods() (periods []Variation) {
 	const parts, minWindows = 6, 6
 	p, utilizations := s.plan, s.observer.pressure.utilizationByWindow
 	scales := func(pool Pool) bool { return pool.Scaling.Policy != fleet.None }
 	isFixed := p.Faults == nil && !slices.ContainsFunc(p.Pools, scales)
 	numWindows := len(utilizations) / parts
-	if numWindows < minWindows ||
-		len(utilizations) > maxWindows ||
-		!isFixed ||
-		!s.trace.Report().Independent ||
-		p.Arrival.Profile != nil ||
-		p.Window != (metrics.Window{}) {
+	if numWindows < minWindows || len(utilizations) > maxWindows ||
+		!isFixed || !s.trace.Report().Independent ||
+		p.Arrival.Profile != nil || p.Window != (metrics.Window{}) {
 		return nil
 	}
 
@@ -120,7 +119,7 @@ func (s *Simulation) busiestPeriods() (periods []Variation) {
 	return periods
 }
 
-// busiestStart returns the index at which the busiest sequence of length windows begins.
+// busiestStart returns the index of the first of the numWindows consecutive windows that are busiest.
 func busiestStart(utilizations []float64, numWindows int) (first int) {
 	maxSum := 0.0
 	for from := range len(utilizations) - numWindows + 1 {
@@ -136,7 +135,7 @@ func busiestStart(utilizations []float64, numWindows int) (first int) {
 	return first
 }
 
-// rerunOutcome says how a repeated run or a part of it fares, measured against the whole run.
+// rerunOutcome is the result of repeating a run or a part of it. An overload is judged by the size of the whole run.
 type rerunOutcome int
 
 const (
@@ -145,8 +144,8 @@ const (
 	fallsBehind              // its overload would count in the whole run, or had not ended
 )
 
-// rerun simulates the run or a part of it again, with passes that take factor times as long. It stops once it
-// has delayed enough requests, which nothing later can undo.
+// rerun simulates the run, or a part of it, again with pass times multiplied by factor. It stops as soon as enough
+// requests were delayed to overload fullRun, because nothing later can undo that.
 func (s *Simulation) rerun(
 	ctx context.Context, fullRun *metrics.Summary, factor float64, part Variation,
 ) (rerunOutcome, error) {
@@ -201,17 +200,18 @@ type loadPressure struct {
 	numCalls        int
 	peakUtilization float64 // see [bucketPressure.windowUtilization]
 
-	utilizationByWindow []float64 // in even windows from the first arrival, summed over the buckets
+	utilizationByWindow []float64 // in windows of pressureWindowMs from the first arrival, summed over the buckets
 
 	serviceMs float64 // from admission to end, summed over the calls
 
 	firstArrivalMs float64
 	lateHistogram  [lateSteps]int
 
-	tracksBacklogs bool // [loadPressure.hasSlack] needs them
+	tracksBacklogs bool // fill bucketPressure.backlogs, for [loadPressure.hasSlack]
 }
 
-// bucketPressure sums what the requests that arrived in one window took of a bucket.
+// bucketPressure sums how much of a bucket's capacity its requests used, in the current window of arrivals and in
+// total.
 type bucketPressure struct {
 	prefillRanks, maxSeqs, cacheTokens float64 // the bucket's capacity
 
@@ -231,8 +231,9 @@ type promptBacklog struct{ totalMs, untilMs float64 }
 
 const pressureWindowMs, maxWindows = 30_000, 7 * 24 * 120
 
-// lateHistogram counts the requests by the time of their admission over that of their arrival, in steps of lateStep.
-// The arrival counts as lateWaitMs later, which is well above the wait that means overload.
+// [loadPressure].lateHistogram counts the requests by the ratio of their admission time to their arrival time, both
+// measured from the first arrival. It has lateSteps bins of width lateStep. lateWaitMs, which is well above the wait
+// that means overload, is added to each arrival time.
 const lateSteps, lateStep, lateWaitMs = 40, 0.1, 10_000
 
 func newLoadPressure(plan *Plan) *loadPressure {
@@ -309,13 +310,13 @@ func (b *bucketPressure) addBacklog(r *metrics.Row) {
 	b.backlogs[instance] = backlog
 }
 
-// windowUtilization returns the sum of the fractions of the bucket's prefill time, sequences and KV cache that the
-// requests of the open window took. A short window counts as one period of the rule for overload.
+// windowUtilization adds up the fractions of the bucket's prefill time, sequence slots and KV cache that the requests
+// of the current window used. The window counts as at least 10 s long, which is one period of the rule for overload.
 func (b *bucketPressure) windowUtilization() float64 {
 	return b.windowBusyMs / max(b.lastArrivalMs-b.windowStartMs, pressureWindowMs/3)
 }
 
-// isLight reports whether the run is far from overload, even with passes that take factor times as long.
+// isLight reports whether the run is far from overload, even with pass times multiplied by factor.
 // Batches grow faster than the passes slow down, hence the margin.
 func (p *loadPressure) isLight(factor float64) bool {
 	const margin = 0.6
@@ -349,8 +350,9 @@ func (p *loadPressure) hasSlack() bool {
 	return true
 }
 
-// isCrowded reports whether some bucket is short of more than prefill time, which prompts that share a pass count
-// several times. A lack of that time shows at once in the waits, whereas sequences and KV cache fill slowly.
+// isCrowded reports whether some bucket has long waits, or uses many of its sequence slots and KV blocks. It ignores
+// prefill time, which is counted several times for prompts that share a pass. A lack of prefill time shows at once in
+// the waits, whereas sequence slots and the KV cache fill slowly.
 func (p *loadPressure) isCrowded() bool {
 	const minOccupancy = 0.4
 	return slices.ContainsFunc(p.buckets, func(b bucketPressure) bool {
@@ -358,8 +360,9 @@ func (p *loadPressure) isCrowded() bool {
 	})
 }
 
-// staysOverloaded reports whether a twentieth of the requests would still wait long if the whole run went
-// faster by more than passes that take factor times as long can make it.
+// staysOverloaded reports whether a twentieth of the requests would still wait long with pass times multiplied by
+// factor, which is below 1. To be safe, it assumes that all admissions would come somewhat earlier than that speedup
+// allows.
 func (p *loadPressure) staysOverloaded(factor float64) bool {
 	waiting := lists.Sum(p.lateHistogram[min(int(1/factor/lateStep)+2, lateSteps):])
 	return waiting >= max(minCallsToFlip, p.numCalls/20)

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// observer forwards a run's results to all that count or write them.
+// observer forwards a run's results to the statistics, the output files and the caller's callbacks.
 type observer struct {
 	options       *Options
 	tally         *metrics.Tally // nil if the run has no summary
@@ -69,7 +69,7 @@ func (o *observer) Gaps(in *cluster.Instance, g *metrics.Gaps) error {
 // Sample implements [simulate.Observer].
 func (o *observer) Sample(s metrics.Sample) error { return o.files.Sample(s) }
 
-// passObservers tells several observers of an instance's passes.
+// passObservers forwards an instance's passes to several observers.
 type passObservers []cluster.PassObserver
 
 // Passes implements [cluster.PassObserver].
@@ -84,7 +84,7 @@ type sourceCounter struct {
 	modelName string
 	model     latency.Sourced
 	shares    latency.Shares
-	// operatorsWithoutTable lists the operators that the model's tables have left to a formula.
+	// operatorsWithoutTable lists the operators that a formula timed, because the model's tables do not cover them.
 	operatorsWithoutTable []string
 }
 
@@ -100,7 +100,7 @@ func (s *sourceCounter) Passes(_ *cluster.Instance, first *latency.Pass, _ float
 	}
 }
 
-// operatorsWithoutTable returns the operators that a model's tables have left to a formula, sorted.
+// operatorsWithoutTable merges the lists of that name from the counters of m, sorted and without duplicates.
 func operatorsWithoutTable(m latency.Model, counters []*sourceCounter) (names []string) {
 	for _, s := range counters {
 		if len(s.operatorsWithoutTable) > 0 && s.modelName == m.Name() {

@@ -20,9 +20,9 @@ func (p *Plan) assumedSlots() float64 {
 	return max(1, float64(*slots)**cmp.Or(a.Scale, new(1.0)))
 }
 
-// measureTurn returns the seconds from one call of a slot to its next, from a short pilot run. It returns 0 unless the
-// load is a closed loop of assumed traffic whose duration is open. The run itself reports any error of the pilot.
-// rejected is the fraction of the pilot's calls that the fleet has rejected.
+// measureTurn makes a short pilot run. It returns the seconds from one call of a slot to its next, and the fraction of
+// the calls that the fleet rejected. Both are 0 unless the load is a closed loop of assumed traffic without a fixed
+// duration. An error of the pilot is ignored, because the main run reports it.
 func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) {
 	const (
 		rounds   = 3
@@ -34,7 +34,7 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	slots := plan.assumedSlots()
 	hasDuration := plan.Arrival.Profile != nil && plan.Arrival.Profile.DurationS != nil
 	hasWindow := plan.Window.WarmUp != nil && plan.Window.Seconds != nil
-	// A later window could lie beyond a limit, or beyond the faults that it is meant to show.
+	// A window derived from the pilot could lie beyond a limit, or after the faults that it is meant to show.
 	endsEarly := plan.Limits.Requests != nil &&
 		(plan.Arrival.Users == nil || *plan.Limits.Requests < frommeans.MinClosedLoopCalls(slots))
 	hasFixedTimes := plan.Limits.MaxSimTimeMs != nil || endsEarly || len(plan.Faults) > 0
@@ -70,8 +70,8 @@ func (s *Simulation) measureTurn(ctx context.Context) (turnS, rejected float64) 
 	}
 
 	secondHalf := arrivalsMs[len(arrivalsMs)/2:]
-	return slots * (secondHalf[len(secondHalf)-1] - secondHalf[0]) / 1000 /
-		float64(len(secondHalf)), rejected / float64(len(arrivalsMs)) // Little's law
+	return slots * (secondHalf[len(secondHalf)-1] - secondHalf[0]) / 1000 / float64(len(secondHalf)),
+		rejected / float64(len(arrivalsMs)) // Little's law gives turnS
 }
 
 // applyPilot gives the run's own copy of a plan the results of [Simulation.measureTurn].
@@ -86,7 +86,8 @@ func (p *Plan) applyPilot(turnS, rejectedFraction float64) {
 	}
 }
 
-// TurnS returns the simulated pace from which a closed loop of assumed traffic takes its window, or 0 for any other load.
+// TurnS returns the simulated seconds from one call of a slot to its next, from which a closed loop of assumed traffic
+// derives its measured window. It returns 0 for any other load.
 func TurnS(ctx context.Context, p *Plan, sample trace.Trace) (float64, error) {
 	if p.assumedSlots() == 0 {
 		return 0, nil
@@ -98,8 +99,8 @@ func TurnS(ctx context.Context, p *Plan, sample trace.Trace) (float64, error) {
 	return s.plan.Assumed.TurnS, s.Close()
 }
 
-// withoutTaskBounds returns an SLA, which may be nil, for a run that gets no verdict. Policies may read its other
-// bounds.
+// withoutTaskBounds returns a copy of sla, which may be nil, without the limits on tasks. It is for auxiliary runs,
+// which get no verdict. The other limits stay, because policies may read them.
 func withoutTaskBounds(sla *metrics.SLA) *metrics.SLA {
 	if sla == nil {
 		return nil
@@ -110,8 +111,9 @@ func withoutTaskBounds(sla *metrics.SLA) *metrics.SLA {
 	return &plain
 }
 
-// measureInStep adds the throughput of a benchmark to a steady closed loop whose DP ranks mostly wait. Equal requests
-// that start together have their prompts on all ranks at once, so a benchmark hides that wait.
+// measureInStep sets summary.RankWait.InStepRate, the throughput that a benchmark would report, for a steady closed
+// loop whose DP ranks mostly wait for each other. A benchmark hides that wait, because equal requests that start
+// together are in prefill on all ranks at once.
 func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary) {
 	const rounds = 3
 	plan := *s.original.plan
@@ -139,7 +141,7 @@ func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary
 			endMs = max(endMs, r.EndMs)
 		},
 	})
-	if cmp.Or(err, ctx.Err()) == nil && endMs > 0 { // the run's own result stands without it
+	if cmp.Or(err, ctx.Err()) == nil && endMs > 0 { // a failure here does not spoil the main result
 		summary.RankWait.InStepRate = 1000 * tokens / endMs
 	}
 }

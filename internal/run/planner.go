@@ -8,11 +8,11 @@ type reportingPolicy interface {
 	fleet.Reporter
 }
 
-// hitBlindPlanner is a Planner that takes every prompt token for uncached.
+// hitBlindPlanner is a Planner that sees every prompt token as uncached.
 type hitBlindPlanner struct{ reportingPolicy }
 
-// withVisibleHits hides from a pool's Planner the cache hits that the real one cannot see. That has its hit rate from
-// the index of the KV router (get_avg_kv_hit_rate), which keeps no index if hits earn no credit.
+// withVisibleHits hides from a pool's Planner the cache hits that the real Planner cannot see. The real one gets its
+// hit rate from the KV router's index (get_avg_kv_hit_rate), and the router keeps no index if its overlap credit is 0.
 func withVisibleHits(policy fleet.Policy, p *Pool) fleet.Policy {
 	routerCountsHits := p.Router.Mode == "kv_router" && p.Router.OverlapScoreCredit > 0
 	if p.Scaling.Policy != plannerPolicy || routerCountsHits {

@@ -8,15 +8,15 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// PlayedWorkload is what a run makes of its trace.
+// PlayedWorkload is the traffic that a run actually sends for its trace.
 type PlayedWorkload struct {
 	Trace trace.Trace               // with drawn traffic, copies and rounds, under the names that the run's rows have
-	Alone func(task string) float64 // its unloaded makespan in ms; nil unless the slowdown has a bound
-	Runs  int                       // the simulations that it took to find out
+	Alone func(task string) float64 // a task's unloaded makespan in ms; nil unless the SLA limits the slowdown
+	Runs  int                       // the number of simulations that [Play] ran
 }
 
-// Play returns what a run of the plan plays. It simulates only if the slowdown has a bound, or if the
-// run repeats its trace, because the number of rounds then depends on its speed.
+// Play returns the workload that a run of the plan sends. It simulates only if the SLA limits the slowdown, or if the
+// run repeats its trace, because the number of rounds then depends on the fleet's speed.
 func Play(ctx context.Context, p *Plan, t trace.Trace) (played PlayedWorkload, err error) {
 	sim, err := NewContext(ctx, p, t, Options{Workers: 1, rowsOnly: true})
 	if err != nil {

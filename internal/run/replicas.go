@@ -38,7 +38,7 @@ func (p *Plan) withReplicas(t trace.Trace) (*Plan, error) {
 	return split, err
 }
 
-// splitRanks makes an instance of each rank.
+// splitRanks turns each DP rank of the pool into an instance of its own.
 func (p *Pool) splitRanks() (err error) {
 	n := p.Engine.DPSize
 	p.replicasPerInstance = n
@@ -55,13 +55,12 @@ func (p *Pool) splitRanks() (err error) {
 	if p.modelFromSettings {
 		p.Model = nil
 	}
-	p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) {
-		e.DPSize = 1
-	})
+	p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) { e.DPSize = 1 })
 	return err
 }
 
-// faultsOnReplicas repeats each fault for all the instances that were the ranks of its instance.
+// faultsOnReplicas repeats a fault of a configured instance for each instance into which [Pool.splitRanks] has split
+// it.
 func faultsOnReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo) (expanded []fleet.Fault) {
 	for _, f := range faults {
 		i, err := f.Locate(infos)

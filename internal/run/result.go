@@ -19,7 +19,7 @@ type Result struct {
 	Summary *metrics.Summary
 	Info    *rundir.Info
 	ClockMs float64 // time of the last event
-	// FullPool is the pool that limits a P/D split which has failed the second run, at full load. Otherwise it is zero.
+	// FullPool is the bottleneck of a P/D split that has failed the [CapacityCheck]. Otherwise it is zero.
 	FullPool metrics.Pool
 
 	passError calibration.Range // error range of the pass times, if Info has ranges
@@ -34,9 +34,7 @@ func (r *Result) Save() error {
 		return nil
 	}
 	r.Info.Wall = r.wall
-	r.Info.Wall.Started, r.Info.Wall.TotalMs =
-		r.wall.Started.UTC(),
-		milliseconds(time.Since(r.wall.Started))
+	r.Info.Wall.Started, r.Info.Wall.TotalMs = r.wall.Started.UTC(), milliseconds(time.Since(r.wall.Started))
 	return r.draft.Close(r.Info, r.Summary)
 }
 
@@ -46,7 +44,7 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 // Findings returns the findings that are known before the run.
 func (s *service) Findings() metrics.Findings { return s.findings }
 
-// formatTimeRange formats the range around a predicted time, which may be unknown.
+// formatTimeRange formats the range around a predicted time, or just the range's factors if ms is not positive.
 func formatTimeRange(r calibration.Range, ms float64) string {
 	if !(ms > 0) {
 		return fmt.Sprintf("%.2f to %.2f times the prediction", r.Low, r.High)
@@ -59,7 +57,7 @@ func formatTimeRange(r calibration.Range, ms float64) string {
 	return formatRangeEnd(r.Low*ms) + " to " + formatRangeEnd(r.High*ms) + " " + unit
 }
 
-// formatRangeEnd formats an end of a range, with a digit less than a metric has.
+// formatRangeEnd formats an end of a range, with one decimal less than a metric gets.
 func formatRangeEnd(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
 
 // buildResult summarizes a run that has released numTasks tasks of t, which is nil for a server.

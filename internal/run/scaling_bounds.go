@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// plannerPolicy is the policy that sizes a prefill and a decode pool together. The configuration gives both the same
-// one.
+// plannerPolicy is the policy that sizes a prefill and a decode pool together. The configuration ensures that both
+// pools of a pair have it, or neither.
 const plannerPolicy = "planner"
 
 // boundedPolicy keeps the targets of a pool's scaling policy between cluster.scaling.min and max.
@@ -20,8 +20,8 @@ type boundedPolicy struct {
 	cappedTicks int // ticks that wanted to grow the pool beyond maxInstances
 }
 
-// withBounds returns the policy of a pool within that pool's bounds. A schedule has none, because it refuses
-// targets outside them before the run, and the Planner has its own floors and budget.
+// withBounds wraps a pool's policy in a [boundedPolicy]. A schedule needs no wrapper, because it refuses targets
+// outside the bounds before the run. Nor does the Planner, which has its own minimums and budget.
 func withBounds(policy fleet.Policy, p *Pool) fleet.Policy {
 	if _, ok := policy.(*fleet.Schedule); (ok && p.Scaling.Policy == "schedule") || p.Scaling.Policy == plannerPolicy {
 		return policy
@@ -65,10 +65,7 @@ func (b *boundedPolicy) Findings() (findings metrics.Findings) {
 	if b.cappedTicks > 0 {
 		findings.Add("policy_bounded",
 			"The policy %s wanted more than %d instances in %d of %d decisions and did not get them: %s.",
-			b.name,
-			b.maxInstances,
-			b.cappedTicks,
-			b.ticks,
+			b.name, b.maxInstances, b.cappedTicks, b.ticks,
 			advice.On("cluster.scaling.max", "raise cluster.scaling.max"))
 	}
 	return findings

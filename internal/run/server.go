@@ -65,7 +65,7 @@ func (s *Server) ContextTokens() (maxTokens int) {
 	return maxTokens
 }
 
-// contextTokens returns the context of a pool's servers, which take the model's unless it is set.
+// contextTokens returns the context limit of the pool's servers, or math.MaxInt if it is unknown.
 func (p *Pool) contextTokens() int {
 	switch {
 	case p.Engine.MaxModelLen != nil:
@@ -84,13 +84,8 @@ func (s *Server) Changes() bool { return s.fleet.hasScalingOrFaults() }
 
 // Finish returns the result of a run that has ended.
 func (s *Server) Finish(end simulate.End) (*Result, error) {
-	r, err := s.buildResult(
-		end,
-		nil,
-		s.ledger.Len(),
-		metrics.Run{InTrace: int64(s.ledger.Len())},
-		rundir.Wall{LoopMs: milliseconds(time.Since(s.startTime))},
-	)
+	r, err := s.buildResult(end, nil, s.ledger.Len(), metrics.Run{InTrace: int64(s.ledger.Len())},
+		rundir.Wall{LoopMs: milliseconds(time.Since(s.startTime))})
 	return r, errors.Join(err, s.close())
 }
 

@@ -22,18 +22,20 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// Options control how a run executes. None of them changes a result.
+// Options control how a run executes and what it reports. Only Variation changes what is simulated.
 type Options struct {
 	Draft    *rundir.Draft // receives the files; nil: none are written
 	Started  time.Time     // when the command began, for run.json
 	Workers  int           // goroutines that advance instances; 0: GOMAXPROCS
 	Stepwise bool          // disable running ahead and visit every instant, for tests
-	// RangeCheck repeats a run that may be near its capacity with other pass times, to tell whether its ranges apply.
-	// Without it, they are marked as unchecked. It also allows the run behind [metrics.RankWait].InStepRate.
+	// RangeCheck repeats a run that may be near its capacity with other pass times, to tell whether its error ranges
+	// apply. Without RangeCheck, such ranges are marked as unchecked. It also enables the extra run that measures
+	// [metrics.RankWait].InStepRate.
 	RangeCheck bool
 	// CapacityCheck is left at its zero value, except by searches.
 	CapacityCheck CapacityCheck
-	// Memory, if it is known, refuses a load that is sure to need more. A trial that may be aborted has none.
+	// Memory is the available memory, or zero if unknown. A load that is sure to need more is refused. A trial that may
+	// be aborted leaves it zero.
 	Memory memory.Limit
 
 	// The observers may be nil.
@@ -46,7 +48,7 @@ type Options struct {
 	Blocks    cluster.BlockObserver
 	Engine    func(engine.Rank) // the engine of each new instance
 	TokenMs   bool              // rows hold the times of all tokens
-	PolicyLog io.Writer         // the error output of the policy program; nil: errors quote its end
+	PolicyLog io.Writer         // gets the policy program's stderr; if nil, errors quote its last lines
 
 	// NoSources leaves the origins of predicted times uncounted, unless a finding depends on them.
 	NoSources bool
@@ -68,9 +70,11 @@ type Options struct {
 
 // service is what simulations and servers share: the instances of a plan, and what watches them.
 type service struct {
-	plan            *Plan // a copy with its own pools, each of which has a model
-	options         Options
-	expertIDsByPool map[*Pool]*moe.Recording // recorded routing, for the pools that predict pass times from expert ids
+	plan    *Plan // a copy with its own pools, each of which has a model
+	options Options
+
+	// expertIDsByPool holds the recorded routing, for the pools that predict pass times from expert ids.
+	expertIDsByPool map[*Pool]*moe.Recording
 
 	program        *policy.Process // nil if the plan has none
 	hasScheduler   bool            // some placement is a [routing.Scheduler]
@@ -84,7 +88,7 @@ type service struct {
 	closers        []func() error
 }
 
-// newService checks a plan. Its instances are made by [service.start].
+// newService copies a plan, and builds its latency models and scaling policies. [service.start] creates the instances.
 func newService(plan *Plan, options Options) (s *service, err error) {
 	s = &service{
 		plan:            new(*plan),
@@ -109,8 +113,8 @@ func newService(plan *Plan, options Options) (s *service, err error) {
 	return s, err
 }
 
-// start opens the files and builds idle instances. files has what the service cannot know: the
-// trace, if there is one.
+// start opens the output files and builds idle instances. The caller sets only the traces in files, or nothing for a
+// server.
 func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[string]int) (err error) {
 	plan := s.plan
 	files.Settings = plan.Output
@@ -170,7 +174,7 @@ func (s *service) close() (err error) {
 	return err
 }
 
-// newBuckets builds the bucketed service with idle instances.
+// newBuckets sets s.buckets to the routers and the idle instances of all pools.
 func (s *service) newBuckets() error {
 	plan := s.plan
 	setup := cluster.ServiceSetup{
@@ -230,9 +234,7 @@ func (s *service) newCluster(pool *Pool, shared *cluster.ServiceSetup) (*cluster
 	// Routers and observers of cached prefixes need the meta store, even if the cache has no lower tier.
 	prefixNeeds := (setup.Placement.Needs() | shared.Router.Needs()) & routing.Prefixes
 	if cache := pool.cacheSettings(s.plan); cache.Tiered() ||
-		prefixNeeds != 0 ||
-		shared.Log != nil ||
-		s.options.Blocks != nil {
+		prefixNeeds != 0 || shared.Log != nil || s.options.Blocks != nil {
 		setup.Tiers = pool.tierSettings(s.plan)
 	}
 

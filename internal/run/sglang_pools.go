@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// separatePoolFindings says where SGLang's pools of windows and states decide a run, or are approximated.
+// separatePoolFindings says where SGLang's separate memory pools for sliding windows and Mamba states limit a run, or
+// are only approximated.
 func (s *service) separatePoolFindings(p *Pool, summary *metrics.Summary) {
 	e, findings := &p.Engine, &summary.Findings
 	if e.Backend != "sglang" || e.Layout == nil || e.Layout.Layers[0].Kind == capacity.Full {
@@ -16,18 +17,15 @@ func (s *service) separatePoolFindings(p *Pool, summary *metrics.Summary) {
 	}
 
 	inFlight := summary.Latencies.E2E.Mean * summary.RequestRate / 1000 / float64(p.Instances*e.DPSize) // Little's law
-	if maxRequests := radix.StateCap(e); maxRequests > 0 &&
-		maxRequests < e.MaxNumSeqs &&
+	if maxRequests := radix.StateCap(e); maxRequests > 0 && maxRequests < e.MaxNumSeqs &&
 		inFlight > float64(maxRequests)/2 {
 		findings.Add("state_cap", "SGLang runs at most %s per DP rank, because its pool holds %d Mamba states: %s.",
-			human.Plural(maxRequests, "request"),
-			e.Layout.States,
+			human.Plural(maxRequests, "request"), e.Layout.States,
 			advice.On("engine.sglang.mamba_full_memory_ratio",
 				"raise engine.sglang.mamba_full_memory_ratio or max_mamba_cache_size to run more"))
 	}
 	if ratio := e.SGLang.WindowRatio; e.Layout.Layers[0].Kind == capacity.Window &&
-		ratio > 0.5 &&
-		shortOfMemory(summary) {
+		ratio > 0.5 && shortOfMemory(summary) {
 		findings.Add("window_pool",
 			"SGLang gives the sliding-window layers %.0f %% of the tokens of full attention, far more than long requests need: %s.",
 			100*ratio,
@@ -49,7 +47,7 @@ func (s *service) separatePoolFindings(p *Pool, summary *metrics.Summary) {
 	}
 }
 
-// shortOfMemory reports whether a run shows what a lack of KV cache causes.
+// shortOfMemory reports whether a run has symptoms of a KV cache that is too small.
 func shortOfMemory(s *metrics.Summary) bool {
 	return s.Preemptions > 0 || s.Strain() != metrics.KeptUp || s.Findings.Has("rejected")
 }

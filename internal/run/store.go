@@ -14,8 +14,8 @@ import (
 
 const gib = 1 << 30
 
-// StoreBlocks returns how many KV blocks a shared store holds by itself, and how many more for each instance
-// that shares it. It has one copy of a block.
+// StoreBlocks returns the fixed capacity of a shared store in KV blocks, and the capacity that each instance adds to
+// it. A store holds one copy of each block.
 func StoreBlocks(d *deploy.Deployment, s *cluster.StoreSettings) (fixed, perInstance float64) {
 	tokenBytes, _ := d.StoredBytes()
 	blocksPerGiB := gib / (tokenBytes * float64(d.Engine.BlockSize))
@@ -26,7 +26,7 @@ func StoreBlocks(d *deploy.Deployment, s *cluster.StoreSettings) (fixed, perInst
 // prefetchThreshold is the shortest hit in tokens that SGLang 1.0 reads from its storage.
 const prefetchThreshold = 256
 
-// storeSetup returns the pool's shared stores, or nil.
+// storeSetup describes the pool's shared stores, or returns nil if it has none.
 func (p *Pool) storeSetup(cache *cluster.CacheSettings) *cluster.StoreSetup {
 	store := cache.Store
 	if !store.On() {
@@ -35,11 +35,8 @@ func (p *Pool) storeSetup(cache *cluster.CacheSettings) *cluster.StoreSetup {
 
 	unlimited := math.Inf(1)
 	setup := &cluster.StoreSetup{
-		SharedBy: *cmp.Or(store.SharedBy, new(0)) * max(1, p.replicasPerInstance),
-		GBps: float64(*cmp.Or(
-			store.GBps,
-			new(setting.Rate(cmp.Or(p.NetworkGBps(), unlimited))),
-		)),
+		SharedBy:  *cmp.Or(store.SharedBy, new(0)) * max(1, p.replicasPerInstance),
+		GBps:      float64(*cmp.Or(store.GBps, new(setting.Rate(cmp.Or(p.NetworkGBps(), unlimited))))),
 		TotalGBps: float64(*cmp.Or(store.TotalGBps, new(setting.Rate(unlimited)))),
 		LatencyMs: *cmp.Or(store.LatencyMs, new(1.0)),
 	}
@@ -98,7 +95,7 @@ func (s *service) summarizeStores(poolIndex int, clockMs float64, summary *metri
 	pool.approximateStoreFindings(&cache, summary.Scaling.Pools[poolIndex].Stopped > 0 || summary.Faults != nil, findings)
 }
 
-// storeBandwidthFindings says where the bandwidth of the busiest store or reader decides a run.
+// storeBandwidthFindings says where the bandwidth of the busiest store or reader limits a run.
 func storeBandwidthFindings(
 	s *cluster.StoreSetup, busiest *cluster.StoreUse, clockMs float64, findings *metrics.Findings,
 ) {

@@ -61,8 +61,7 @@ func (u *unroutableReport) toError() error {
 	if u.numRequests == 1 {
 		fits = "request fits"
 	}
-	fmt.Fprintf(&b, "%s: %d %s no bucket:",
-		cmp.Or(strings.Join(u.files, ", "), "trace"), u.numRequests, fits)
+	fmt.Fprintf(&b, "%s: %d %s no bucket:", cmp.Or(strings.Join(u.files, ", "), "trace"), u.numRequests, fits)
 
 	for _, req := range u.examples {
 		place := fmt.Sprintf("line %d", req.line)
@@ -108,8 +107,8 @@ func gapsBetween(ranges []routing.Bucket) []routing.Bucket {
 	return append(gaps, routing.Bucket{Min: next, Max: routing.Unlimited})
 }
 
-// findUnroutable counts the requests within the limit whose length is in a gap, and lists
-// the first ones in the file.
+// findUnroutable counts the requests that are certain to be sent and whose length is in a gap. examples holds the first
+// of them in the file.
 func findUnroutable(
 	p *Plan, t trace.Trace, gaps []routing.Bucket,
 ) (count int, examples []unroutableRequest, err error) {
@@ -132,7 +131,7 @@ func findUnroutable(
 	return count, examples, err
 }
 
-// keepFirst adds request to first and keeps only the earliest in the file.
+// keepFirst inserts request into examples, which is sorted by line, and keeps the first maxListed.
 func keepFirst(examples []unroutableRequest, request unroutableRequest) []unroutableRequest {
 	index, _ := slices.BinarySearchFunc(examples, request, func(a, b unroutableRequest) int {
 		return cmp.Compare(a.line, b.line)

@@ -10,28 +10,28 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// A search picks most trials by the outcome of the one before, which leaves cores idle. These can run the trials
-// that are likely to come next. Such a trial is neither counted nor stored until the search asks for it, so
-// nothing but the time depends on the number of cores.
+// A search picks most trials by the outcome of the one before, which leaves cores idle. The idle cores can run guesses:
+// trials that are likely to come next. A guess is neither counted nor stored until the search asks for that trial, so
+// only the running time depends on the number of cores.
 
 // lookahead holds the trials that have been started before they were asked for.
 type lookahead struct {
 	ctx            context.Context
 	guesses        sync.WaitGroup
-	cores          *semaphore.Weighted // those that guesses may take
-	trialsByDigest sync.Map            // holds a function that returns each trial
+	cores          *semaphore.Weighted // the cores available to guesses
+	trialsByDigest sync.Map            // the values are functions that run a trial once
 }
 
 type guessKey struct{}
 
-// errBusy ends a guess for which no core or no memory is free.
+// errBusy ends a guess for which no core or no memory is free, or that needs a policy program.
 var errBusy = errors.New("no room for a trial ahead of its turn")
 
-// IsGuess reports whether a context is that of [Runner.Guess]. Its work must leave no record.
+// IsGuess reports whether ctx comes from [Runner.Guess] or [Runner.GuessEach]. Such work must leave no record.
 func IsGuess(ctx context.Context) bool { return ctx.Value(guessKey{}) != nil }
 
-// LookAhead enables [Runner.Guess] until stop is called, which ends the guesses that still run. No trial may
-// be asked for during either call.
+// LookAhead enables [Runner.Guess] until stop is called, which ends the guesses that still run. Neither LookAhead nor
+// stop may be called concurrently with a request for a trial.
 func (r *Runner) LookAhead(ctx context.Context) (stop func()) {
 	const reservedJobs = 2 // so that wrong guesses do not hold up the search
 	if r.jobs <= reservedJobs {
@@ -54,7 +54,8 @@ func (r *Runner) Guess(work func(context.Context) error) {
 	}
 }
 
-// GuessEach is [Runner.Guess] for 0 to n − 1, which wait for a core in that order until they are withdrawn.
+// GuessEach is like [Runner.Guess] for each i from 0 to n − 1, but the calls wait for a free core, in that order.
+// withdraw cancels the calls that have not started.
 func (r *Runner) GuessEach(n int, work func(ctx context.Context, i int) error) (withdraw func()) {
 	ahead := r.lookahead
 	if ahead == nil {
@@ -70,15 +71,15 @@ func (r *Runner) GuessEach(n int, work func(ctx context.Context, i int) error) (
 	return withdraw
 }
 
-// startGuess runs a guess that has taken a core.
+// startGuess runs work in the background, and then releases the core that the caller has acquired.
 func (l *lookahead) startGuess(work func(context.Context) error) {
 	l.guesses.Go(func() {
 		defer l.cores.Release(1)
-		_ = work(l.ctx) // the search meets the errors of the trials that it needs
+		_ = work(l.ctx) // the search gets a trial's error when it asks for that trial
 	})
 }
 
-// runGuess is [Runner.Run] for a guess. It starts no policy program, because that may leave traces of its own.
+// runGuess is [Runner.Run] for a guess. It starts no policy program, because a program may have side effects.
 func (r *Runner) runGuess(ctx context.Context, spec *Spec) (*study.Trial, error) {
 	if t := r.store.peek(spec.Digest); t != nil {
 		return t, nil

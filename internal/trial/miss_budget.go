@@ -16,9 +16,11 @@ type missBudget struct {
 	abort      func()
 	simulation *run.Simulation
 
-	minDeadlineMs float64      // the shortest bound on the time to the first token
-	maxCalls      int          // the most that the run can send
-	callRate      *rateTracker // nil unless the run repeats its tasks for a time, so that maxCalls does not bound it
+	minDeadlineMs float64 // the shortest bound on the time to the first token
+	maxCalls      int     // the most calls that the run can send
+
+	// callRate is set only if the run repeats its tasks for a fixed time, in which case maxCalls is no bound.
+	callRate *rateTracker
 	// allCallsMeasured says that every call is measured, so that one which is overdue has missed.
 	allCallsMeasured bool
 	// smoothArrivals says that assumed arrivals have no bursts, so that the warm-up has no more load than the window.
@@ -30,11 +32,11 @@ type missBudget struct {
 	mostlyTPOT                 bool // most misses that aborted the trial exceeded the TPOT limit
 }
 
-// outcomeCounts holds the calls whose outcome is sure.
+// outcomeCounts counts the calls whose outcome is already certain.
 type outcomeCounts struct {
 	warmUpMisses           int // ended, or were overdue, in the warm-up
 	warmUpCompletions      int // these are surely not measured
-	windowMisses           int // arrived and ended in the window
+	windowMisses           int // arrived and ended in the window; any miss if allCallsMeasured
 	ttftMisses, tpotMisses int
 }
 
@@ -89,7 +91,7 @@ func (b *missBudget) addRow(r *metrics.Row) {
 	}
 }
 
-// locateWindow reports whether the window is known by now.
+// locateWindow fetches the bounds of the measured window, and returns false if the simulation does not know them yet.
 func (b *missBudget) locateWindow() bool {
 	if !b.isWindowKnown {
 		b.windowStartMs, b.windowEndMs, b.isWindowKnown = b.simulation.Window()
@@ -97,7 +99,7 @@ func (b *missBudget) locateWindow() bool {
 	return b.isWindowKnown
 }
 
-// countCall counts a call that has ended.
+// countCall adds the outcome of a call that has ended to counts.
 func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
 	misses := missesOf(b.sla, r)
 	missed := misses != 0
@@ -123,10 +125,11 @@ func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
 }
 
 // abortIfExhausted aborts the trial if its target is out of reach. It includes the misses that have not been emitted
-// yet: calls that have ended behind an open one, and calls that no scheduler had admitted by their deadline.
+// yet: finished calls that the ledger holds back behind an unfinished one, and calls that no scheduler had admitted by
+// their deadline.
 //
-// It also aborts a trial that is overloaded while its load still builds up: the misses of the warm-up alone
-// are more than the target allows of the window.
+// With smooth arrivals, it also aborts a trial that is overloaded while its load still builds up: the warm-up alone has
+// more misses than the target allows in the measured window.
 func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 	if b.callRate != nil {
 		b.callRate.observe(nowMs, ledger.Len())
@@ -170,8 +173,8 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 	}
 }
 
-// rateTracker follows how fast a steady population sends its calls. That depends on the fleet, but users who
-// have not been held up yet, as at the start, send as fast as they ever will.
+// rateTracker tracks the peak call rate of a fixed population of users. The rate depends on the fleet, but users who
+// have not been delayed yet, as at the start, send as fast as they ever will.
 type rateTracker struct {
 	sinceMs        float64
 	numCalls       int     // until sinceMs

@@ -46,26 +46,29 @@ type Runner struct {
 	trialsByDigest map[string]func() (*study.Trial, error)
 }
 
-// The running trials and their shared traffic may take a fraction of the memory, and that traffic alone a part of that
-// fraction. The traces and the garbage collector need the rest.
+// The running trials and their shared traffic together may use trialsMemoryFraction of the memory, and the traffic
+// alone trafficMemoryFraction. The traces and the garbage collector need the rest.
 const (
 	trialsMemoryFraction  = 0.5
 	trafficMemoryFraction = trialsMemoryFraction / 2
 )
 
-// NewRunner returns a runner that runs up to jobs trials at once, or of one for each core if jobs is 0. store may be
-// nil.
+// NewRunner returns a runner that runs up to jobs trials at once, or one per core if jobs is 0. store may be nil.
 func NewRunner(jobs int, store *Store) *Runner {
 	jobs = cmp.Or(jobs, runtime.GOMAXPROCS(0))
 	limit := memory.Available()
 	return &Runner{
-		jobs: jobs, rankSlots: semaphore.NewWeighted(cluster.MaxRanks), store: store, memoryLimit: limit,
+		jobs:           jobs,
+		rankSlots:      semaphore.NewWeighted(cluster.MaxRanks),
+		store:          store,
+		memoryLimit:    limit,
 		sharedTraffic:  &frommeans.DrawCache{MostBytes: trafficMemoryFraction * limit.Bytes},
 		trialsByDigest: map[string]func() (*study.Trial, error){},
 	}
 }
 
-// Each calls work for 0 to n − 1, in that order and side by side. The first error ends all calls.
+// Each calls work concurrently for each i from 0 to n − 1, starting the calls in that order. The first error cancels
+// the other calls.
 func (r *Runner) Each(ctx context.Context, n int, work func(ctx context.Context, i int) error) error {
 	group, inner := errgroup.WithContext(ctx)
 	group.SetLimit(2 * r.jobs) // so that a core does not idle while a call prepares or stores its trial
@@ -86,8 +89,8 @@ func (r *Runner) admit(ctx context.Context, spec *Spec) (release func(), err err
 	return func() { r.rankSlots.Release(weight) }, err
 }
 
-// admissionWeight returns a trial's fraction of the ranks, of the jobs or of the memory, whichever is largest, in
-// ranks.
+// admissionWeight returns how many of the [cluster.MaxRanks] rankSlots a trial takes. The number is proportional to the
+// trial's fraction of the ranks, of the jobs or of the memory, whichever is largest.
 func (r *Runner) admissionWeight(spec *Spec) int64 {
 	p := spec.Plan
 	ranks := int64(0)
@@ -113,8 +116,8 @@ func (r *Runner) Count() {
 	}
 }
 
-// Rows runs a plan only to pass its requests to row and its scored tasks to task, and returns the time of its last
-// event.
+// Rows runs a plan without scoring or storing a trial. It calls onRow for each request and onTask for each scored task,
+// and returns the time of the last event.
 func (r *Runner) Rows(
 	ctx context.Context, p *run.Plan, t trace.Trace, onRow func(*metrics.Row), onTask func(startMs float64, good bool),
 ) (float64, error) {
@@ -136,15 +139,18 @@ func (r *Runner) Rows(
 
 // Spec describes a trial.
 type Spec struct {
-	Plan       *run.Plan
-	Trace      trace.Trace
-	Target     *study.Target // its SLA is not read: that of the plan counts
-	Abort      bool          // stop as soon as the target is out of reach
-	Today      bool          // the plan is the fleet that wrote the trace, whose measured times are compared with the simulated ones
-	RangeCheck bool          // as in [run.Options]
+	Plan   *run.Plan
+	Trace  trace.Trace
+	Target *study.Target // its SLA is ignored in favour of Plan.SLA
+	Abort  bool          // stop as soon as the target is out of reach
 
-	CapacityCheck run.CapacityCheck // likewise
-	NoGaps        bool              // likewise
+	// Today says that the plan describes the fleet that produced the trace. The trace's measured times are then
+	// compared with the simulated ones.
+	Today bool
+
+	RangeCheck    bool              // as in [run.Options]
+	CapacityCheck run.CapacityCheck // as in [run.Options]
+	NoGaps        bool              // as in [run.Options]
 
 	Variation run.Variation // how the traffic is changed
 	// Digest is equal for trials with equal outcomes.
@@ -178,7 +184,7 @@ func (r *Runner) Run(ctx context.Context, spec Spec) (*study.Trial, error) {
 	return outcome()
 }
 
-// Calls returns the calls of the distinct trials of [Runner.Run], whether they were stored or not.
+// Calls returns the total number of calls in the distinct trials of [Runner.Run], including those from the store.
 func (r *Runner) Calls() int { return int(r.numCalls.Load()) }
 
 // Outcome returns a trial from the store, or else runs and stores it. An error means that the trial was
@@ -226,8 +232,12 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 
 	scorer := NewScorer(spec.Plan.SLA, spec.Target)
 	options := run.Options{
-		Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true,
-		RangeCheck: spec.RangeCheck, CapacityCheck: spec.CapacityCheck,
+		Workers:       1,
+		Row:           scorer.Add,
+		Task:          scorer.Task,
+		NoSources:     true,
+		RangeCheck:    spec.RangeCheck,
+		CapacityCheck: spec.CapacityCheck,
 	}
 	options.Variation = spec.Variation
 	options.Draws = r.sharedTraffic
@@ -277,8 +287,8 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 	case err != nil:
 		return nil, err
 	case result.Info.Interrupted:
-		trial.Status, trial.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO",
-			100*(1-spec.Target.Attain))
+		trial.Status, trial.Reason = study.Aborted,
+			fmt.Sprintf("more than %.4g %% of the requests missed the SLO", 100*(1-spec.Target.Attain))
 		trial.Calls = len(scorer.calls)
 		trial.MostlyTPOT = budget != nil && budget.mostlyTPOT
 	default:
@@ -294,8 +304,8 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 	return trial, err
 }
 
-// runCost returns the GPUs of a run and their price, which is nil unless every pool has one. If the
-// fleet changed, they are means over time.
+// runCost returns a run's number of GPUs and their hourly price, which is nil unless every pool has a price. If the
+// fleet was scaled, both are averages over time.
 func runCost(p *run.Plan, r *run.Result) (gpus, usdPerHour *float64) {
 	if r.Summary == nil {
 		return Cost(p.Pools)

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// MinWindowCalls is the minimum number of arrivals with which a window of a target counts.
+// MinWindowCalls is the number of arrivals that a time window needs in order to be checked against the target.
 const MinWindowCalls = 100
 
 // missSet is a set of the ways in which a call can miss its SLA.
@@ -57,7 +57,7 @@ type Scorer struct {
 	sla    *metrics.SLA
 	target *study.Target
 	calls  []scoredCall
-	tasks  []scoredCall // those with a bound, by their start; kept only for a target with windows
+	tasks  []scoredCall // tasks with a bound, with their start as arrivalMs; only for a target with windows
 
 	loggedSample *measurement.Sample // nil unless the run is compared with the measured times of its trace
 }
@@ -69,8 +69,7 @@ func NewScorer(sla *metrics.SLA, target *study.Target) *Scorer {
 
 // Add counts a request that has ended.
 func (s *Scorer) Add(r *metrics.Row) {
-	s.calls = append(s.calls,
-		scoredCall{r.ArrivalMs, r.EndMs, r.InputTokens, missesOf(s.sla, r)})
+	s.calls = append(s.calls, scoredCall{r.ArrivalMs, r.EndMs, r.InputTokens, missesOf(s.sla, r)})
 	if s.loggedSample != nil {
 		s.loggedSample.Add(r)
 	}
@@ -103,7 +102,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 
 	brief, measured := *summary, &summary.Measured
 	brief.PerInstance = nil
-	brief.Meets = nil // the target of a study is not that of its plans
+	brief.Meets = nil // the study's target differs from the plan's
 	trial.Summary, err = json.Marshal(&brief)
 	if err != nil {
 		return nil, err
@@ -162,7 +161,9 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 	// Score the 5 % of the calls with the longest prompts separately.
 	slices.SortStableFunc(calls, func(a, b scoredCall) int { return cmp.Compare(b.promptTokens, a.promptTokens) })
 	var longPrompts attainmentCounts
-	minLongPrompt := calls[(len(calls)-1)/20].promptTokens // its ties count too, or else the order of arrival would choose
+
+	// Ties at this length count too, so that the selection does not depend on the order of arrival.
+	minLongPrompt := calls[(len(calls)-1)/20].promptTokens
 	for _, c := range calls {
 		if c.promptTokens >= minLongPrompt {
 			longPrompts = longPrompts.withCall(c)
@@ -174,9 +175,9 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 
 const quarterHourMs = 900e3
 
-// queueDrains reports whether no queue can outlast some calls, which come in the order of their arrival. That is so
-// if the fleet falls idle after its busiest quarter of an hour, in which calls spent the most time, or if it
-// stays idle for that long anywhere.
+// queueDrains reports whether the calls, given in order of arrival, show that the fleet works off its queue. They do if
+// the fleet falls idle after its busiest quarter of an hour, or if it stays idle for a quarter of an hour anywhere. The
+// busiest quarter is the one whose arrivals have the largest total latency.
 func queueDrains(calls []scoredCall) bool {
 	var busyUntilMs, quarterStartMs, spentMs, peakMs, earlierPeakMs float64
 	for i, c := range calls {
@@ -185,8 +186,7 @@ func queueDrains(calls []scoredCall) bool {
 			return true
 		}
 
-		// An idle gap starts a new busy period. peakMs belongs to the current period, and earlierPeakMs to all before
-		// it.
+		// An idle gap starts a new busy period. peakMs covers the current period, and earlierPeakMs the earlier ones.
 		if idleMs > 0 {
 			earlierPeakMs = max(earlierPeakMs, peakMs)
 			peakMs = 0
@@ -203,9 +203,9 @@ func queueDrains(calls []scoredCall) bool {
 	return earlierPeakMs > peakMs
 }
 
-// loadSubsides reports whether calls spend less than half as much time in some quarter of an hour after the busiest. A
-// large service shows in this way that it has caught up, since it is never idle. The last quarter may be cut short, and
-// does not count.
+// loadSubsides reports whether, in some quarter of an hour after the busiest, the calls' total latency is less than
+// half of that peak. This shows that a large service, which is never idle, has caught up. The last quarter may be
+// incomplete, so a drop in it does not count.
 func loadSubsides(calls []scoredCall) (subsided bool) {
 	var quarterStartMs, spentMs, peakMs float64
 	for i, c := range calls {
@@ -257,7 +257,7 @@ func worstWindow(calls []scoredCall, fromMs, lengthMs, lastIndex float64, minCal
 	return worst
 }
 
-// Cost returns the GPUs of pools and their price, which is nil unless every pool has one.
+// Cost returns the pools' number of GPUs and their hourly price, which is nil unless every pool has a price.
 func Cost(pools []run.Pool) (gpus, usdPerHour *float64) {
 	var totalGPUs, usd float64
 	for i := range pools {

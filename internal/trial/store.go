@@ -26,7 +26,7 @@ type Store struct {
 	numReused      atomic.Int64
 }
 
-// trialFile is the content of a file.
+// trialFile is the JSON format of a stored trial.
 type trialFile struct {
 	Trial json.RawMessage `json:"trial"`
 	CRC32 uint32          `json:"crc32"` // checksum of the bytes of Trial
@@ -36,7 +36,8 @@ type trialFile struct {
 
 func (s *Store) path(digest string) string { return filepath.Join(s.Dir, digest+".json") }
 
-// Get returns the trial with a digest, or nil if its file is missing or damaged.
+// Get returns the trial that an earlier command stored under a digest, and counts it as reused. It returns nil if the
+// file is missing or damaged, if s itself wrote it, or if Overwrite is set.
 func (s *Store) Get(digest string) *study.Trial {
 	t := s.peek(digest)
 	if t != nil {
@@ -63,7 +64,7 @@ func (s *Store) peek(digest string) *study.Trial {
 	return t
 }
 
-// readRegularFile returns the content of a regular file, or nothing.
+// readRegularFile returns nil if the file is missing or not regular, and ignores read errors.
 func readRegularFile(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil

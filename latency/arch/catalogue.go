@@ -33,8 +33,8 @@ func ReadCatalogue(file string, text []byte) (list []*Model, err error) {
 	return readModels(file, t, t.Rows())
 }
 
-// builtInRows holds the rows of each name and alias. Most runs name one model, and reading all would take
-// a thirtieth of their time.
+// builtInRows indexes the rows of models.csv by name and alias. Most runs need one model, and parsing every model would
+// take a thirtieth of their time.
 var builtInRows = table.Embedded("models.csv", builtIn, func(file string, text []byte) (*catalogueIndex, error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {
@@ -72,11 +72,11 @@ type catalogueIndex struct {
 	table       *table.Table
 	rowsByName  map[string][]*table.Row
 	nameByAlias map[string]string
-	// positionsByAlias holds the context lengths of the aliases that differ from their row.
+	// positionsByAlias holds the context length of each alias that overrides its model's.
 	positionsByAlias map[string]int
 }
 
-// readModel reads the model of a name or alias in lower case, or returns nil.
+// readModel parses a new copy of the model with the given lower-case name or alias. It returns nil if there is none.
 func (c *catalogueIndex) readModel(alias string) *Model {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()

@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// catalogueRow is a catalogue row, which gives the number of layers of each kind.
+// catalogueRow holds the cells of one row of a catalogue file. A row counts the layers of each kind instead of listing
+// them.
 type catalogueRow struct {
 	modelShape
 	latentSizes                                   Latent
@@ -63,7 +64,6 @@ func (r *catalogueRow) columns() []columnBinding {
 	}
 }
 
-// readRow parses a catalogue row into a model.
 func readRow(cells *table.Row) (*Model, error) {
 	var row catalogueRow
 	for _, c := range row.columns() {
@@ -79,10 +79,7 @@ func readRow(cells *table.Row) (*Model, error) {
 
 	row.name = cells.Text("name")
 	row.source = cells.Text("source")
-	row.otherParams = cmp.Or(
-		int64(math.Round(cells.Optional("others_b")*1e9)),
-		row.vision.Params(),
-	)
+	row.otherParams = cmp.Or(int64(math.Round(cells.Optional("others_b")*1e9)), row.vision.Params())
 	row.mlpMatrices = cmp.Or(row.mlpMatrices, 3)
 
 	var err error
@@ -107,7 +104,8 @@ func readRow(cells *table.Row) (*Model, error) {
 	return row.buildModel()
 }
 
-// expandLayers expands the counts into layers. Their order does not affect cost.
+// expandLayers turns the row's layer counts into the per-layer lists of modelShape. The order of the layers does not
+// affect cost.
 func (r *catalogueRow) expandLayers() error {
 	fullLayers := r.numLayers - r.windowLayers - r.linearLayers
 	if min(fullLayers, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.numLayers-r.indexSharedLayers) < 0 ||
@@ -116,8 +114,10 @@ func (r *catalogueRow) expandLayers() error {
 		return usererr.Invalid("the column layers", r.numLayers, valid)
 	}
 
-	r.layerKinds = slices.Concat(slices.Repeat([]attentionKind{windowedAttention}, r.windowLayers),
-		slices.Repeat([]attentionKind{linearAttention}, r.linearLayers), make([]attentionKind, fullLayers))
+	r.layerKinds = slices.Concat(
+		slices.Repeat([]attentionKind{windowedAttention}, r.windowLayers),
+		slices.Repeat([]attentionKind{linearAttention}, r.linearLayers),
+		make([]attentionKind, fullLayers))
 
 	r.addOverride(func(_ int, l *Layer) {
 		a := &l.Attention
@@ -163,8 +163,7 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 		for _, c := range r.columns() {
 			cells = append(cells, c.text())
 		}
-		rows = append(rows, append(cells,
-			others, m.Weights.String(), formatBits(m.Bits), m.Cache.Name, m.Source))
+		rows = append(rows, append(cells, others, m.Weights.String(), formatBits(m.Bits), m.Cache.Name, m.Source))
 	}
 
 	return append(header, "others_b", "weights", "weight_bits", "kv_cache", "source"), rows

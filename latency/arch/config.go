@@ -25,8 +25,7 @@ func ReadConfig(file, name string, r io.Reader) (*Model, error) {
 	return ReadConfigAs(file, name, "", r)
 }
 
-// ReadConfigAs is like [ReadConfig], but reads the file as one of [Families] whatever its model_type,
-// unless family is empty.
+// ReadConfigAs is like [ReadConfig], but a non-empty family, one of [Families], overrides the file's model_type.
 func ReadConfigAs(file, name, family string, r io.Reader) (*Model, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxConfigBytes+1))
 	if err != nil {
@@ -83,7 +82,6 @@ func readConfig(file, name, family string, text []byte) (*Model, error) {
 	return m, nil
 }
 
-// maxConfigBytes is the size limit of a config.json in bytes.
 const maxConfigBytes = 16 << 20
 
 // hfConfig holds the fields of a config.json and tracks which have been read.
@@ -91,7 +89,7 @@ type hfConfig struct {
 	file          string
 	values        map[string]json.RawMessage
 	wasRead       map[string]bool
-	originalNames map[string]string // original names of renamed fields
+	originalNames map[string]string // the file's name for a field, by canonical name
 	errs          []error
 }
 
@@ -205,10 +203,7 @@ func decodeJSON(text []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if err := d.Decode(v); err != nil {
 		if syntaxErr := (*json.SyntaxError)(nil); errors.As(err, &syntaxErr) {
-			return invalid.OnLine(
-				1+bytes.Count(text[:syntaxErr.Offset], []byte("\n")),
-				jsonfield.Explain(err),
-			)
+			return invalid.OnLine(1+bytes.Count(text[:syntaxErr.Offset], []byte("\n")), jsonfield.Explain(err))
 		}
 		if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			return usererr.New("%s cannot be a JSON %s",
@@ -228,17 +223,17 @@ func (c *hfConfig) addInvalid(field, got, want string) {
 	c.addError(field, "must be %s, but is %s", want, got)
 }
 
-// addError records an error whose sentence begins with the field and continues with the format.
+// addError records an error of the form "FIELD MESSAGE", with the field named as in the file.
 func (c *hfConfig) addError(field, format string, args ...any) {
 	c.errs = append(c.errs, c.fieldError(field, format, args...))
 }
 
 func (c *hfConfig) fieldError(field, format string, args ...any) *usererr.Error {
-	return usererr.New("%s %s",
-		cmp.Or(c.originalNames[field], field), fmt.Sprintf(format, args...)).At(c.file)
+	return usererr.New("%s %s", cmp.Or(c.originalNames[field], field), fmt.Sprintf(format, args...)).At(c.file)
 }
 
-// decode decodes a field into v. It returns false if the field is absent, null or invalid.
+// decode decodes a field into v and marks it as read. It returns false if the field is absent, null or invalid. For an
+// invalid field, it records an error that describes the valid values as want.
 func (c *hfConfig) decode(field string, v any, want string) bool {
 	c.wasRead[field] = true
 	if !c.has(field) {
@@ -321,7 +316,6 @@ func (c *hfConfig) expectInt(name string, want int, why string) {
 	}
 }
 
-// boolOr returns a boolean field, or fallback.
 func (c *hfConfig) boolOr(name string, fallback bool) bool {
 	v := fallback
 	c.decode(name, &v, "true or false")

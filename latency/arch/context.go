@@ -13,9 +13,9 @@ type RopeScaling struct {
 	Original float64 `json:"original_max_position_embeddings"`
 }
 
-// Context returns the context length in tokens for a value of max_position_embeddings. YaRN scales the original length,
-// and the linear and dynamic methods scale that value; for other methods it is already scaled (vLLM's
-// _get_and_verify_max_len).
+// Context returns the context length in tokens, where positions is the config's max_position_embeddings. YaRN scales
+// r.Original, and the linear and dynamic methods scale positions. With other methods, positions is already scaled
+// (vLLM's _get_and_verify_max_len).
 func (r RopeScaling) Context(positions int) int {
 	scaled := 0.0
 	switch r.Type {
@@ -27,7 +27,8 @@ func (r RopeScaling) Context(positions int) int {
 	return max(positions, int(min(max(scaled, 0), math.MaxInt32)))
 }
 
-// contextLength reads the context of a family. Gemma 3 states its length after scaling.
+// contextLength reads the context length in tokens, with any RoPE scaling applied. Gemma 3's max_position_embeddings is
+// already scaled.
 func (c *hfConfig) contextLength(family string) int {
 	n := c.intOr(0, "max_position_embeddings")
 	if n <= 0 || family == "gemma3" {

@@ -24,7 +24,6 @@ func readLocalExperts(cfg *hfConfig, s *modelShape) {
 	}
 }
 
-// readQwenExperts reads the experts of the Qwen families.
 func readQwenExperts(cfg *hfConfig, s *modelShape) {
 	cfg.readRoutedExperts(s, "moe_intermediate_size")
 	s.sharedWidth = cfg.intOr(0, "shared_expert_intermediate_size")
@@ -68,7 +67,8 @@ func readDenseThenExperts(cfg *hfConfig, s *modelShape) {
 	}
 }
 
-// countLeadingDense counts the dense layers in an optional per-layer list. They must come first.
+// countLeadingDense sets s.denseLayers to the number of entries equal to dense in an optional per-layer list. These
+// entries must come first.
 func countLeadingDense[T comparable](cfg *hfConfig, s *modelShape, field string, dense T) {
 	list := perLayerList[T](cfg, s, field)
 	if list == nil {

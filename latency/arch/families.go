@@ -143,7 +143,7 @@ const gemma3Defaults = `{"vocab_size":262208,"num_attention_heads":8,"num_key_va
 // Families returns the model types that [ReadConfig] supports.
 func Families() []string { return slices.Sorted(maps.Keys(families)) }
 
-// modelType returns the model type that the config states.
+// modelType returns the config's model_type, normalised for a lookup in families.
 func (c *hfConfig) modelType() string {
 	modelType := strings.TrimSuffix(c.lowerString("model_type"), "_text")
 	if strings.Contains(string(c.values["architectures"]), `"Longcat`) { // these configs lack a model_type
@@ -155,14 +155,14 @@ func (c *hfConfig) modelType() string {
 	return modelType
 }
 
-// suggestFamilies adds the families whose names are nearest to an unknown one.
+// suggestFamilies adds a remedy to the error that lists the families nearest to name.
 func suggestFamilies(unknown *usererr.Error, name string) *usererr.Error {
 	nearest := usererr.And(nearestNames(Families(), name))
 	return unknown.Remedy("The known families include %s. To list all, run: reprise catalog add --help", nearest)
 }
 
-// unknownModelTypeError returns the error for a config of an unknown type. The error names the simplest family as which
-// the config can be read, with the resulting parameter count.
+// unknownModelTypeError returns the error for a config of an unknown type. It tries to read the config as a few common
+// families, simplest first, and suggests the first that works, with the resulting parameter count.
 func unknownModelTypeError(file, modelType string, text []byte) error {
 	unknown := suggestFamilies(usererr.Unknown("", "model_type", modelType, nil).At(file), modelType)
 	if modelType == "" {
@@ -210,11 +210,8 @@ func (c *hfConfig) readShape(name, modelType string) *modelShape {
 	if s.headDim == 0 && s.numHeads > 0 && !c.has("kv_lora_rank") {
 		s.headDim = s.hiddenSize / s.numHeads
 		if s.hiddenSize%s.numHeads != 0 {
-			c.addInvalid(
-				"hidden_size",
-				fmt.Sprint(s.hiddenSize),
-				fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.numHeads),
-			)
+			c.addInvalid("hidden_size", fmt.Sprint(s.hiddenSize),
+				fmt.Sprintf("a multiple of the %d heads unless head_dim is given", s.numHeads))
 		}
 	}
 

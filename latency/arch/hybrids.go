@@ -146,7 +146,6 @@ func readQwenHybrid(cfg *hfConfig, s *modelShape) {
 	cfg.readFullInterval(s, "full_attention_interval", 4, linearAttention)
 }
 
-// readDeltaNet reads the sizes of a gated delta net.
 func (c *hfConfig) readDeltaNet() *Linear {
 	return &Linear{
 		KeyHeads:   c.requiredInt("linear_num_key_heads"),

@@ -9,8 +9,7 @@ import (
 // isIgnorableField reports whether an unknown field is safe to ignore. A field is unsafe only if it holds a
 // number, list or object and its name contains an architecture term.
 func isIgnorableField(name string, value json.RawMessage) bool {
-	if slices.Contains([]string{"null", "true", "false", "0", "[]", "{}"}, string(value)) ||
-		value[0] == '"' {
+	if slices.Contains([]string{"null", "true", "false", "0", "[]", "{}"}, string(value)) || value[0] == '"' {
 		return true
 	}
 
@@ -26,7 +25,7 @@ var (
 		"attention", "attn", "dim", "expert", "ffn", "head", "hidden", "intermediate",
 		"kv", "layer", "mlp", "moe", "quantization", "vocab", "window",
 	}
-	// ignorableParts mark fields for training, positions, numerics, draft heads and encoders.
+	// ignorableParts are substrings of the names of fields for training, positions, numerics, draft heads and encoders.
 	ignorableParts = []string{
 		"drop", "loss", "lora_target", "freeze", "chunk_size", "rope", "rotary",
 		"eps", "logit", "scal", "multiplier", "temperature", "norm",

@@ -60,14 +60,11 @@ func (c *hfConfig) layerIndices(s *modelShape, field string) (layers []int) {
 	return layers
 }
 
-// readWindows reads the sliding-window layers, unless the family's reader already has.
+// readWindows reads the sliding window and layer_types, unless the family's reader already has. It leaves the window of
+// a model with linear or latent attention to that reader.
 func (c *hfConfig) readWindows(s *modelShape) {
 	width, firstWindowed := c.intOr(0, "sliding_window"), c.intOr(0, "max_window_layers")
-	if c.boolOr("use_sliding_window", true) &&
-		s.linear == nil &&
-		s.latent == nil &&
-		s.window == 0 &&
-		width > 0 {
+	if c.boolOr("use_sliding_window", true) && s.linear == nil && s.latent == nil && s.window == 0 && width > 0 {
 		// The first max_window_layers layers keep full attention, which is the zero kind.
 		s.window, s.layerKinds = width, slices.Repeat([]attentionKind{windowedAttention}, s.numLayers)
 		clear(s.layerKinds[:min(max(firstWindowed, 0), s.numLayers)])
@@ -108,8 +105,7 @@ func (c *hfConfig) setKinds(s *modelShape, types []string) {
 		isUndescribed := (k == windowedAttention && s.window == 0) || (k == linearAttention && s.linear == nil)
 		if !ok || isUndescribed {
 			c.addError("layer_types",
-				"lists %q, which is neither full_attention nor a kind of layer that the file describes",
-				t)
+				"lists %q, which is neither full_attention nor a kind of layer that the file describes", t)
 			return
 		}
 		s.layerKinds[i] = k

@@ -27,10 +27,10 @@ type Model struct {
 	Type string
 	// Cache is the KV cache format that the checkpoint requests, if any.
 	Cache precision.Format
-	// Bits holds the mean size of a component's weights, with their scales, where it is not that of the
-	// format: some modules have another format, or the groups are smaller. It is 0 elsewhere.
+	// Bits holds the mean bits per weight of each component, including scales, if that differs from the component's
+	// format in Weights: some modules have another format, or the quantisation groups are smaller. Otherwise it is 0.
 	Bits [Components]float64 `json:",omitzero"`
-	// Assumed says what the source leaves open about Weights, or is empty.
+	// Assumed describes what had to be assumed about Weights, or is empty.
 	Assumed string `json:",omitempty"`
 	Vision  Vision `json:",omitzero"`
 	// CheckpointBytes is the size of all weight files, with encoders and MTP layers, or 0 if unknown.

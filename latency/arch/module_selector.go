@@ -12,15 +12,15 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// dynamicRule is an entry of GPTQModel's dynamic: "-:REGEX" leaves modules unquantised, and "+:REGEX" or "REGEX"
-// gives them other bits or groups. The first rule that matches applies.
+// dynamicRule is an entry of GPTQModel's "dynamic" field. "-:REGEX" leaves the matching modules unquantised, and
+// "+:REGEX" or "REGEX" overrides their bit width or group size. The first rule that matches applies.
 type dynamicRule struct {
 	pattern string
 	Bits    int `json:"bits"`
 	Group   int `json:"group_size"`
 }
 
-// dynamicRules keeps the order of the file.
+// dynamicRules is decoded from a JSON object, and keeps the order of its keys.
 type dynamicRules []dynamicRule
 
 func (list *dynamicRules) UnmarshalJSON(text []byte) error {
@@ -50,14 +50,14 @@ var knownSelectors = []string{
 	"packed_modules_mapping", // it only says which matrices are fused
 }
 
-// unknownSelectors returns the other fields that hold a list or an object and seem to select modules.
+// unknownSelectors returns the fields outside knownSelectors that hold a non-empty list or object and whose names
+// suggest that they select modules.
 func unknownSelectors(config json.RawMessage) (names []string) {
 	var values map[string]json.RawMessage
 	_ = json.Unmarshal(config, &values) // the caller has already decoded it
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		selects := slices.ContainsFunc([]string{
-			"module", "layer", "ignore", "exclude", "include", "skip", "target", "extra_config",
-		},
+		selects := slices.ContainsFunc(
+			[]string{"module", "layer", "ignore", "exclude", "include", "skip", "target", "extra_config"},
 			func(word string) bool { return strings.Contains(name, word) })
 		value := excerpt(values[name])
 		hasEntries := len(value) > 2 && (value[0] == '[' || value[0] == '{')
@@ -74,7 +74,8 @@ type moduleSelector struct {
 	unknownFields []string // one entry for each field that was not understood
 }
 
-// assignEntries gives a format to what the entries of a field name. "re:" starts a regular expression.
+// assignEntries assigns f to the modules that the entries select. "re:" starts a regular expression. field is the
+// entries' config field, for reporting.
 func (s *moduleSelector) assignEntries(field string, f precision.Format, entries ...string) {
 	for _, entry := range entries {
 		var understood bool
@@ -94,7 +95,8 @@ func (s *moduleSelector) assignEntries(field string, f precision.Format, entries
 
 // applyTo gives m the formats of the checkpoint's weights and KV cache.
 func (q *quantConfig) applyTo(m *Model) {
-	// Modules start in the initial formats. Components without modules get the defaults, which ignore the group size.
+	// initial holds the modules' formats before inclusions and exclusions. defaults is for the components without
+	// modules, and ignores the group size.
 	mainFormat, _ := q.format()
 	baseFormat, _ := precision.Find(mainFormat.Name)
 	defaults, initial := Uniform(baseFormat), Uniform(q.defaultFormat(mainFormat))
@@ -114,7 +116,7 @@ func (q *quantConfig) applyTo(m *Model) {
 	if m.Params()[LatentDown] == 0 {
 		m.Weights[LatentDown] = m.Weights[AttentionProj]
 	}
-	if !m.MoE() { // the experts' format stands for the whole checkpoint
+	if !m.MoE() { // Weights[Experts] also serves as the checkpoint's main format
 		m.Weights[Experts], m.Weights[SharedExperts] = m.Weights[MLP], m.Weights[MLP]
 	}
 
@@ -172,7 +174,7 @@ func (q *quantConfig) applyInclusions(s *moduleSelector, mainFormat precision.Fo
 	}
 }
 
-// applyExclusions applies the fields that name exceptions.
+// applyExclusions applies GPTQModel's dynamic rules and the fields that list unquantised modules.
 func (q *quantConfig) applyExclusions(s *moduleSelector, mainFormat precision.Format) {
 	// Go backwards, so that the first matching rule wins.
 	for _, rule := range slices.Backward(q.Dynamic) {

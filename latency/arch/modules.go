@@ -18,11 +18,11 @@ import (
 type weightModule struct {
 	component         Component
 	inLinearAttention bool
-	projection        string // "" if its block is not divided
+	projection        string // such as "q" or "down"; "" for a whole block
 	params            int64
 	numLayers         int
 
-	format  precision.Format // number format of the layers that byLayer lacks
+	format  precision.Format // applies to the layers that are not in byLayer
 	byLayer map[int]layerFormat
 }
 
@@ -102,7 +102,7 @@ type projection struct {
 	params int64
 }
 
-// projections divides the sharded parameters of an attention block.
+// projections splits total, the sharded parameters of an attention block, among the block's matrices.
 func (a *Attention) projections(hidden, total int64) []projection {
 	switch {
 	case a.Linear != nil:
@@ -118,12 +118,7 @@ func (a *Attention) projections(hidden, total int64) []projection {
 
 	out := hidden * int64(a.Heads*a.HeadDim)
 	keys := hidden * int64(min(1, a.KVProjections())*a.KVHeads*a.HeadDim)
-	return []projection{
-		{"q", total - out - 2*keys},
-		{"k", keys},
-		{"v", keys},
-		{"o", out},
-	}
+	return []projection{{"q", total - out - 2*keys}, {"k", keys}, {"v", keys}, {"o", out}}
 }
 
 // projectionNames maps the last part of a module's name to the projections that it holds.
@@ -148,7 +143,7 @@ var layerIndexPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`layers\\?\.(\d+)(?:\\?\.|\*|\$|$)`)
 })
 
-// cutLayerIndex returns the layer that a name states, or -1, and the rest of the name after it.
+// cutLayerIndex returns the layer index in a module name and the text after it, or -1 and the whole name.
 func cutLayerIndex(name string) (layer int, rest string) {
 	match := layerIndexPattern().FindStringSubmatchIndex(name)
 	if match == nil {
@@ -158,8 +153,8 @@ func cutLayerIndex(name string) (layer int, rest string) {
 	return layer, name[match[1]:]
 }
 
-// assignByName gives a format to the modules that a name, a part of a name or a pattern with * selects.
-// It reports whether it has understood the name.
+// assignByName assigns f to the modules that match name, which may be a full module name, a part of one or a pattern
+// with *. It returns false if the name is not understood.
 func (m *moduleFormats) assignByName(name string, f precision.Format) bool {
 	name = strings.TrimSuffix(strings.ToLower(name), ".weight")
 	if slices.ContainsFunc(ignoredModules, func(part string) bool { return strings.Contains(name, part) }) {
@@ -184,7 +179,9 @@ func (m *moduleFormats) assignByName(name string, f precision.Format) bool {
 	return understood
 }
 
-// assignIfPresent gives a format to a module in a layer that may not have it.
+// assignIfPresent assigns f to a module in one layer, when the name does not show whether that layer has the module.
+// The order of layers is unknown, apart from the leading dense ones, so other modules count as spread evenly over all
+// layers.
 func (m *moduleFormats) assignIfPresent(module *weightModule, layer int, f precision.Format) {
 	fraction := 1 / float64(m.depth)
 	onlyInMoELayers := module.component == Experts || module.component == SharedExperts
@@ -199,8 +196,8 @@ func (m *moduleFormats) assignIfPresent(module *weightModule, layer int, f preci
 	module.byLayer[layer] = layerFormat{f, fraction}
 }
 
-// findByName returns the modules of a name without its layer. exact is set if the name shows that the layer
-// has them.
+// findByName returns the modules that match a name whose layer prefix has been cut off. inLayer says whether there was
+// such a prefix. exact is set if the name implies that the layer contains these modules.
 func (m *moduleFormats) findByName(name string, inLayer bool) (matches []*weightModule, exact, understood bool) {
 	has := func(parts ...string) bool {
 		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
@@ -271,8 +268,8 @@ var commonMatrixNames = [][2]string{
 	{"block_sparse_moe.experts.0", "w1 w2 w3"},
 }
 
-// assignByRegexp is assignByName for a regular expression that matches from the start of a name, as Python's
-// re.match does. It tries the usual names, and otherwise goes by the words in the expression.
+// assignByRegexp is like assignByName for a regular expression that matches from the start of a name, as Python's
+// re.match does. It tries commonMatrixNames, and if nothing matches, treats the expression itself as a name.
 func (m *moduleFormats) assignByRegexp(pattern string, f precision.Format) bool {
 	re, err := regexp.Compile("^(?:" + pattern + ")")
 	if err != nil { // such as a look-ahead
@@ -322,8 +319,8 @@ func matchesInLayer(re *regexp.Regexp, layer int, name string) bool {
 		re.MatchString("language_model.model."+name)
 }
 
-// componentFormats returns the format that most weights of each component have, and the mean bits of a weight
-// where they differ from that format's. defaults has the formats of the components without modules.
+// componentFormats returns, for each component, the format of most of its weights and its entry of [Model.Bits]. A
+// component without modules gets its format from defaults.
 func (m *moduleFormats) componentFormats(defaults Weights) (w Weights, bits [Components]float64) {
 	w = defaults
 	for c := range Components {
@@ -357,7 +354,6 @@ func (m *moduleFormats) componentFormats(defaults Weights) (w Weights, bits [Com
 	return w, bits
 }
 
-// addParamsTo adds the module's parameters to their formats.
 func (m *weightModule) addParamsTo(paramsByFormat map[precision.Format]float64) {
 	remaining := 1.0
 	for _, layer := range slices.Sorted(maps.Keys(m.byLayer)) {

@@ -30,9 +30,9 @@ func Find(name string) (*Model, error) {
 	return nil, &invalid.NameError{Name: name, Wording: unknownModelError(name)}
 }
 
-// Match returns the name under which [Find] knows the model in a text such as "Qwen 2.5 7B" or
-// "/models/qwen2_5-7b-sft/final", or "". It never drops a size, a version or a number format. complete reports
-// that only separators differ; otherwise words were left out, and the match is an assumption.
+// Match extracts a name that [Find] accepts from a text such as "Qwen 2.5 7B" or "/models/qwen2_5-7b-sft/final", or
+// returns "". It never drops a size, a version or a number format. complete is set if only separators differ; otherwise
+// words were left out, and the match is an assumption.
 func Match(text string) (name string, complete bool) {
 	if exact := strings.ToLower(path.Base(text)); findWithSuffixes(exact) != nil {
 		return exact, true
@@ -72,7 +72,8 @@ var nameIndex = sync.OnceValue(func() *modelname.Index {
 	return modelname.NewIndex(slices.DeleteFunc(names, hub.IsID), suffixPattern())
 })
 
-// unknownModelError says what to give in place of an unknown name.
+// unknownModelError returns the error for an unknown model, with remedies that depend on whether the name looks like a
+// Hugging Face id, a path or a plain name.
 func unknownModelError(name string) *usererr.Error {
 	const listModels = "To list the known models, run: reprise catalog models"
 	nearest := nameIndex().Nearest(name)
@@ -107,8 +108,7 @@ func unknownModelError(name string) *usererr.Error {
 		unknown = unknown.Remedy("The catalogue also has %s.", usererr.And(nearest[1:]))
 	}
 	return unknown.Remedy(listModels).
-		Remedy(
-			"For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")
+		Remedy("For another model, give the path of its config.json, or download that with: reprise catalog add ORG/NAME")
 }
 
 // suffixPattern matches a trailing fine-tuning suffix or number format. It captures only the format.
@@ -116,8 +116,8 @@ var suffixPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`-(?:instruct|it|chat|base|hf|pt|thinking|qat|smoothquant|(?:quantized\.)?(bf16|(?:mx)?fp8(?:-dynamic|-block|-static|-kv|-w8a8)?|(?:nv|mx)?fp4(?:-v2|-w4a4|-qad|-fp8|-preview)?|w8a8(?:-int8)?|w[48]a16(?:-ct)?|int[48]|bnb-[48]bit|(?:awq|gptq)(?:-[48]bit|-int[48]|-w4a16)?))$`)
 })
 
-// widthFirstPattern matches the width of a format before its method. Read as a suffix of its own, the method would mean
-// 4 bits.
+// widthFirstPattern matches a bit width that precedes the quantisation method, as in "-int8-gptq". Read as a separate
+// suffix, the method would imply 4 bits.
 var widthFirstPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(-int[48]|-w[48]a16)(-awq|-gptq)$`)
 })

@@ -97,7 +97,7 @@ func (a *Attention) params(hidden int64) (sharded, latent int64) {
 	// Every projection has the hidden size on one side, so add up the other sides: query and output, then keys and
 	// values.
 	width := 2*a.Heads*a.HeadDim + a.KVProjections()*a.KVHeads*a.HeadDim
-	width += a.ValueExperts * (a.KVHeads*a.HeadDim + 1) // with their router
+	width += a.ValueExperts * (a.KVHeads*a.HeadDim + 1) // the 1 is for the value experts' router
 	if a.Gated {
 		width += a.Heads * a.HeadDim
 	}

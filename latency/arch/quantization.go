@@ -24,7 +24,7 @@ type quantConfig struct {
 	// ExpertAlgorithm is the format of the routed experts where it differs from the rest.
 	ExpertAlgorithm string `json:"moe_quant_algo"`
 	Stored          string `json:"store_dtype"`  // MiMo's name for ExpertAlgorithm
-	ExpertType      string `json:"expert_dtype"` // DeepSeek V4.1's name for it
+	ExpertType      string `json:"expert_dtype"` // DeepSeek V4.1's name for ExpertAlgorithm
 
 	// Unquantised modules.
 	NotConverted []string `json:"modules_to_not_convert"`
@@ -39,7 +39,7 @@ type quantConfig struct {
 	Head    bool         `json:"lm_head"`
 
 	Group int `json:"group_size"` // weights that share a scale
-	// unknownFields names the other fields that seem to select modules.
+	// unknownFields lists the unsupported fields that seem to select modules.
 	unknownFields []string
 
 	// Modules has the format of each quantised module under ModelOpt's MIXED_PRECISION.
@@ -197,8 +197,8 @@ func (g quantGroup) format() (precision.Format, bool) {
 	return precision.Format{}, false
 }
 
-// withGroupScales returns an integer format with a 16-bit scale for each group of weights, if the groups are
-// smaller than the usual 128.
+// withGroupScales adjusts the bytes per weight of an integer format for one 16-bit scale per groupSize weights. It
+// changes nothing unless the groups are smaller than the usual 128.
 func withGroupScales(f precision.Format, groupSize int) precision.Format {
 	if groupSize > 0 && groupSize < 128 {
 		f.Bytes += 2/float64(groupSize) - 3.0/128

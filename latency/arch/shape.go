@@ -56,7 +56,6 @@ func (s *modelShape) addOverride(change func(i int, l *Layer)) {
 // maxLayers is the largest supported depth.
 const maxLayers = 4096
 
-// attentionKind is a layer's attention type.
 type attentionKind uint8
 
 const (
@@ -65,7 +64,7 @@ const (
 	linearAttention
 )
 
-// fullEveryNth returns full attention for every n-th layer and others for the rest.
+// fullEveryNth returns full attention for every n-th layer and otherKind for the rest.
 func fullEveryNth(layers, n int, otherKind attentionKind) []attentionKind {
 	kinds := make([]attentionKind, layers)
 	for i := range kinds {

@@ -33,7 +33,7 @@ func (c *hfConfig) readLatent(prefix string) *Latent {
 	}
 }
 
-// latentOverrides returns l with the sizes that are present replaced.
+// latentOverrides returns a copy of l, overridden by the MLA fields that the config has under prefix.
 func (c *hfConfig) latentOverrides(prefix string, l Latent) *Latent {
 	l.QueryRank, l.KVRank =
 		c.intOr(l.QueryRank, prefix+"q_lora_rank"),
@@ -114,11 +114,8 @@ func readMiniMaxM3(cfg *hfConfig, s *modelShape) {
 	}
 	cfg.decode("sparse_attention_config", &sparse, "the sizes of the indexer")
 
-	index, types := &Index{
-		Heads: sparse.Heads,
-		Dim:   sparse.Dim,
-		TopK:  sparse.Blocks * sparse.Block,
-	}, perLayerList[string](cfg, s, "layer_types")
+	index, types := &Index{Heads: sparse.Heads, Dim: sparse.Dim, TopK: sparse.Blocks * sparse.Block},
+		perLayerList[string](cfg, s, "layer_types")
 	s.addOverride(func(i int, l *Layer) {
 		isListed := i < len(sparse.Layers) && sparse.Layers[i] != 0
 		if isListed || (types != nil && types[i] != "full_attention") {

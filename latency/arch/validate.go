@@ -30,7 +30,7 @@ func (e *sizeErrors) requireAtLeast(minSize int, name string, sizes ...int) {
 	}
 }
 
-// validate validates the sizes of the shape and its layers.
+// validate returns one error that lists the invalid sizes of the shape and its layers, or nil.
 func (s *modelShape) validate(layers []Layer) error {
 	var errs sizeErrors
 	errs.requireAtLeast(1, "layers", s.numLayers)

@@ -12,12 +12,12 @@ import (
 type Vision struct {
 	Layers, Hidden int
 	MLP            int `json:",omitempty"` // width of its MLP; 0 means four times Hidden
-	// Family names the way in which it cuts images into patches and tokens. It is empty if that is unknown,
-	// and then taken to be that of Qwen3-VL.
+	// Family names the rule by which the encoder cuts images into patches and tokens. It is empty if unknown, and
+	// Qwen3-VL's rule is then assumed.
 	Family string `json:",omitempty"`
 }
 
-// Params estimates the encoder's parameters, as those of a transformer whose MLP is four times as wide.
+// Params estimates the encoder's parameter count, assuming an MLP width of four times Hidden.
 func (v Vision) Params() int64 {
 	return 12 * int64(v.Layers) * int64(v.Hidden) * int64(v.Hidden)
 }
@@ -62,11 +62,12 @@ func (v Vision) ImageTokens(width, height int) int {
 type ImageWork struct {
 	FLOPs      float64 // of the encoder, whatever the size of the image
 	PairFLOPs  float64 // additional FLOPs for each token of the same image
-	Reduced    float64 // bytes that a sharded encoder sums over its GPUs
+	Reduced    float64 // bytes that a sharded encoder all-reduces
 	Megapixels float64 // after resizing
 	Largest    int     // approximate maximum of tokens per image
-	// Held and Sharded are the bytes alive inside an MLP: the pixels and four hidden states, which every GPU
-	// holds, and the inner states, which a sharded encoder divides.
+	// Held and Sharded are the bytes of activations that are live during an MLP. Held covers the pixels and four hidden
+	// states, which every GPU holds. Sharded covers the intermediate states, which a sharded encoder splits among its
+	// GPUs.
 	Held, Sharded float64
 }
 
@@ -94,7 +95,8 @@ func (v Vision) Work() ImageWork {
 	}
 }
 
-// visionTypes pairs the prefix of a model type, of an encoder or else of its decoder, with its vision family.
+// visionTypes pairs a prefix of model_type with a vision family. The encoder's model_type is tried first, then the
+// decoder's.
 var visionTypes = [][2]string{
 	{"qwen2_vl", "qwen2_vl"},
 	{"qwen2_5_vl", "qwen2_5_vl"},
@@ -115,7 +117,7 @@ var visionTypes = [][2]string{
 	{"step3", "step3"},
 }
 
-// withFamily returns the encoder with the family that a model type implies, unless it has one.
+// withFamily returns v with the Family that modelType implies, unless Family is already set or there is no encoder.
 func (v Vision) withFamily(modelType string) Vision {
 	i := slices.IndexFunc(visionTypes, func(t [2]string) bool {
 		return strings.HasPrefix(modelType, t[0])
@@ -126,7 +128,7 @@ func (v Vision) withFamily(modelType string) Vision {
 	return v
 }
 
-// readVision reads the image encoder. Where the config has other names for its size, it is taken to be a ViT-L/14.
+// readVision reads vision_config. If no known field gives the depth or the width, that of a ViT-L/14 is assumed.
 func (c *hfConfig) readVision() Vision {
 	var fields struct {
 		Type       string `json:"model_type"`

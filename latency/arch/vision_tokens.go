@@ -4,11 +4,11 @@ import "math"
 
 // This file counts the tokens of an image as the image processors of transformers 5.19 do.
 
-// markerTokens are the tokens before and after an image.
+// markerTokens counts the special tokens that open and close an image.
 const markerTokens = 2
 
-// gridTokens returns the rule with one token for a square of pixels. An image outside the limits on its pixels is
-// scaled into them (smart_resize).
+// gridTokens returns a function that counts one token per side × side pixels. An image is first scaled to between
+// minPixels and maxPixels (smart_resize).
 func gridTokens(side, minPixels, maxPixels float64) func(width, height float64) float64 {
 	return func(width, height float64) float64 {
 		columns, rows := math.RoundToEven(width/side), math.RoundToEven(height/side)
@@ -26,7 +26,8 @@ func gridTokens(side, minPixels, maxPixels float64) func(width, height float64) 
 	}
 }
 
-// kimiTokens shrinks an image to 16,384 patches and 512 on a side, and pads it (navit_resize). It has four markers.
+// kimiTokens shrinks an image to at most 16,384 patches, with at most 512 on a side, and pads it (navit_resize). An
+// image has four marker tokens.
 func kimiTokens(width, height float64) float64 {
 	const patch, maxPatches, maxSide = 14, 16384, 512 * 14
 	patches := max(1, math.Floor(width/patch)) * max(1, math.Floor(height/patch))
@@ -53,8 +54,9 @@ func gemma4Tokens(width, height float64) float64 {
 	return float64(math.Floor(scale*width/side)*math.Floor(scale*height/side)) + markerTokens
 }
 
-// internVLTokens takes the grid of up to 12 tiles whose shape is nearest to the image's. Of equal shapes it takes
-// the largest that the image fills by half. Several tiles get a thumbnail (get_optimal_tiled_canvas).
+// internVLTokens takes the grid of up to 12 tiles whose aspect ratio is nearest to the image's. On a tie, it takes the
+// largest grid that the image fills by more than half. An image of several tiles also gets a thumbnail
+// (get_optimal_tiled_canvas).
 func internVLTokens(width, height float64) float64 {
 	const maxTiles, side, tokensPerTile = 12, 448, 256
 	bestTiles, minDistance := 1, math.Inf(1)
@@ -100,8 +102,8 @@ func llama4Tokens(width, height float64) float64 {
 	return float64(bestTiles*(tokensPerTile+1) + tokensPerTile + markerTokens + 1)
 }
 
-// step3Tokens gives an image an overview of 169 tokens. A large or long one also gets windows of 81, with a
-// marker between their rows.
+// step3Tokens gives an image an overview of 169 tokens. A large or elongated image is also cut into windows of 81
+// tokens each, with a marker between rows of windows.
 func step3Tokens(width, height float64) float64 {
 	const overviewTokens, tokensPerWindow, maxSide = 169 + markerTokens, 81 + markerTokens, 3024
 	scale := min(1, maxSide/max(width, height))

@@ -154,11 +154,8 @@ func readIQuest(cfg *hfConfig, s *modelShape) {
 
 	n := cfg.requiredInt("num_hybrid_layers_block")
 	if n < 0 || n > s.numLayers || len(first)+n*len(block)+len(last) != s.numLayers {
-		cfg.addInvalid(
-			"num_hybrid_layers_block",
-			fmt.Sprint(n),
-			fmt.Sprintf("a number of blocks that gives %d layers in all", s.numLayers),
-		)
+		cfg.addInvalid("num_hybrid_layers_block", fmt.Sprint(n),
+			fmt.Sprintf("a number of blocks that gives %d layers in all", s.numLayers))
 		return
 	}
 

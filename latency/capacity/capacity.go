@@ -31,7 +31,7 @@ type Settings struct {
 	BlockSize   int // tokens on one GPU; see [work.Layout.BlockSpan]
 	MaxTokens   int // per pass
 	MaxSeqs     int // concurrent sequences
-	// SampledSeqs is the server's own limit on sequences, if MaxSeqs is a lower one for reserved states.
+	// SampledSeqs is the server's own limit on sequences. It matters if MaxSeqs was lowered to reserve fewer states.
 	SampledSeqs int
 	// ReserveBytes is the memory used by neither weights nor cache. If it is 0, it is estimated.
 	ReserveBytes float64
@@ -42,7 +42,7 @@ type Settings struct {
 	// Compiles is set if the engine compiles the model while it measures its peak, and Graphs if its CUDA graphs
 	// count towards Utilization.
 	Compiles, Graphs bool
-	// Workspace is the part of Utilization that the engine gives to its attention kernels instead.
+	// Workspace is the fraction of Utilization that the engine sets aside for its attention kernels.
 	Workspace float64
 	// Connector is set if the KV cache is registered for transfers to another pool.
 	Connector bool
@@ -72,7 +72,8 @@ type Breakdown struct {
 
 	// Layout is nil for full attention, and under the scheme Reserved.
 	Layout *Layout `json:"-"`
-	// Reserved is, under the scheme Grouped, the breakdown in whose blocks earlier versions counted.
+	// Reserved is the same deployment's breakdown under the scheme Reserved, by which earlier versions of Reprise
+	// counted blocks. It is set under the schemes Grouped and Separate.
 	Reserved *Breakdown `json:"-"`
 }
 
@@ -89,7 +90,8 @@ type Shortage struct {
 	Memory     Breakdown
 	Needs      float64 // bytes on a GPU, with the smallest cache
 
-	// Each of these alone makes the model fit, unless it is zero. GPUs are those of an instance with that TP.
+	// Each of these settings alone makes the model fit, unless it is zero. GPUs is the size of an instance with that
+	// TP.
 	Utilization float64
 	MaxSeqs     int
 	TP, GPUs    int
@@ -111,7 +113,6 @@ func Plan(d *work.Deployment, gpu *hardware.GPU, s Settings) (Breakdown, error) 
 	return b, nil
 }
 
-// planByScheme returns the breakdown under the settings' scheme.
 func planByScheme(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	switch s.Scheme.For(d) {
 	case Grouped:
@@ -187,7 +188,7 @@ func (b *Breakdown) nonCacheBytes() float64 {
 	return b.Weights + b.Activations + b.Runtime + b.Positions + b.States
 }
 
-// newShortage reports the shortfall, and the settings with which the model fits. Its text recommends none of them,
+// newShortage describes the shortfall, and finds settings with which the model fits. Its text recommends none of them,
 // because a server needs more than the smallest cache to start.
 func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, memory Breakdown) *Shortage {
 	shortage := &Shortage{
@@ -235,7 +236,7 @@ func (e *Shortage) describe(numGPUs int) string {
 		e.Model, count, e.GPU, neededGB, onEach, e.Memory.Weights/1e9, usableGB)
 }
 
-// layoutThatFits doubles the tensor parallelism until the model fits.
+// layoutThatFits doubles the tensor parallelism, up to 1,024, until the model fits.
 func layoutThatFits(d *work.Deployment, gpu *hardware.GPU, s Settings) (_ work.Layout, fits bool) {
 	for tp := 2 * d.Layout.TP; tp <= 1024; tp *= 2 {
 		larger := *d
@@ -266,7 +267,7 @@ func formatThatFits(d *work.Deployment, gpu *hardware.GPU, s Settings) string {
 // assumes the stage with the most layers also holds the embedding or the LM head.
 func Weights(d *work.Deployment) float64 { return weightBytes(d, defaultExpertPadding(d)) }
 
-// weightBytes is [Weights] for experts that their kernel enlarges by a factor.
+// weightBytes is like [Weights]. padding is the factor by which the experts' kernel enlarges their weights.
 func weightBytes(d *work.Deployment, padding float64) float64 {
 	l := d.Layout
 	layers := float64(layerWeightBytes(d, padding) * checkpoint.LayerScale(d.Model, d.Weights))
@@ -278,8 +279,7 @@ func weightBytes(d *work.Deployment, padding float64) float64 {
 	}
 
 	depth := d.Model.Depth()
-	return layers*float64((depth+l.PP-1)/l.PP)/float64(depth) +
-		max(embedding, head) + others
+	return layers*float64((depth+l.PP-1)/l.PP)/float64(depth) + max(embedding, head) + others
 }
 
 // componentBytes returns a function that gives the bytes per GPU of a component that is sharded over numGPUs.
@@ -290,8 +290,8 @@ func componentBytes(d *work.Deployment) func(c arch.Component, numGPUs int) floa
 	}
 }
 
-// defaultExpertPadding returns the factor by which kernels enlarge MXFP4 experts: a shard's width to a multiple
-// of 128, and the hidden size to one of 256 (vLLM's mxfp4_round_up_hidden_size_and_intermediate_size).
+// defaultExpertPadding returns the factor by which kernels enlarge MXFP4 experts. They round a shard's width up to a
+// multiple of 128, and the hidden size to a multiple of 256 (vLLM's mxfp4_round_up_hidden_size_and_intermediate_size).
 func defaultExpertPadding(d *work.Deployment) float64 {
 	format := d.Weights[arch.Experts]
 	isMXFP4 := format == precision.MXFP4 || format == precision.MXFP4FP8
@@ -307,8 +307,9 @@ func defaultExpertPadding(d *work.Deployment) float64 {
 // paddingFactor returns the factor that rounds a size up to a multiple of a unit.
 func paddingFactor(size, unit float64) float64 { return math.Ceil(size/unit) * unit / size }
 
-// expertPadding is [defaultExpertPadding], except for gpt-oss under vLLM on Hopper. That runs in Triton's kernel, which
-// pads the inputs of each matrix to a multiple of 128, and its outputs to one of 256 (HopperMXValueLayout).
+// expertPadding is [defaultExpertPadding], except for gpt-oss in MXFP4 under vLLM on Hopper. There the experts run in
+// Triton's kernel, which pads the inputs of each matrix to a multiple of 128, and the outputs to a multiple of 256
+// (HopperMXValueLayout).
 func (s *Settings) expertPadding(d *work.Deployment, gpu *hardware.GPU) float64 {
 	if !s.isVLLM() ||
 		gpu.Generation != "hopper" ||
@@ -324,7 +325,7 @@ func (s *Settings) expertPadding(d *work.Deployment, gpu *hardware.GPU) float64 
 	return (gateAndUp + down) / 3
 }
 
-// layerWeightBytes returns a GPU's bytes of all layers, without regard to stages.
+// layerWeightBytes returns the weight bytes of all layers on one GPU, before they are split into pipeline stages.
 func layerWeightBytes(d *work.Deployment, padding float64) float64 {
 	l, bytes := d.Layout, componentBytes(d)
 	layers := bytes(arch.AttentionProj, l.TP) + bytes(arch.LatentDown, 1) +
@@ -336,8 +337,8 @@ func layerWeightBytes(d *work.Deployment, padding float64) float64 {
 	return layers
 }
 
-// draftWeightBytes returns a GPU's bytes of the draft model: its layer, any head of its own, and the bf16 projection
-// that joins a token's embedding and the target's hidden state.
+// draftWeightBytes returns the draft model's weight bytes on one GPU: its layers, any head of its own, and the bf16
+// projection that joins a token's embedding and the target's hidden state.
 func (s *Settings) draftWeightBytes(target *work.Deployment) float64 {
 	if s.Drafter == nil {
 		return 0
@@ -371,8 +372,8 @@ func tokenBytes(d *work.Deployment, reservesWindow func(*arch.Attention) bool) f
 	return sum / float64(d.Layout.PP)
 }
 
-// Copies returns how often the GPUs of a rank together hold the cache of a token, and whether the
-// cache has latent vectors.
+// Copies returns how many copies of a token's cache the GPUs of a rank hold together, and whether the cache has latent
+// vectors.
 func Copies(d *work.Deployment) (copies float64, latent bool) {
 	noLayer, singleGPU := func(*arch.Attention) bool { return false }, *d
 	singleGPU.Layout.TP = 1
@@ -400,12 +401,10 @@ func layerTokenBytes(d *work.Deployment, a *arch.Attention) float64 {
 	case a.Linear != nil:
 		return 0
 	case a.Latent != nil:
-		return float64(float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)/
-			float64(shards) + indexBytes
+		return float64(float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes)/float64(shards) + indexBytes
 	}
 	heads := max(1, float64(a.KVHeads)/float64(d.Layout.KVShards()/shards))
-	return float64(2*heads*float64(a.HeadDim)*a.Entries()*d.Cache.Bytes)/
-		float64(shards) + indexBytes
+	return float64(2*heads*float64(a.HeadDim)*a.Entries()*d.Cache.Bytes)/float64(shards) + indexBytes
 }
 
 // reservedStateBytes returns the memory that is independent of sequence length: linear-attention states, and

@@ -6,7 +6,7 @@
 //
 // KV heads are split over GPUs, while latent vectors and rotary angles are copied to each.
 //
-// A [Scheme] says how an engine caches sliding windows and linear-attention states, and a [Layout] is
-// the result for one model. For other engines they are reserved for max_num_seqs requests; callers
-// halve its default until the states take at most half of the free memory.
+// A [Scheme] says how an engine caches sliding windows and linear-attention states, and a [Layout] is the result for
+// one model. If no layout applies, windows and states are reserved for max_num_seqs requests. Callers then halve the
+// default of max_num_seqs until the states take at most half of the free memory.
 package capacity

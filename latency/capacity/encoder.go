@@ -15,8 +15,9 @@ func (s *Settings) extraEncoderBytes(d *work.Deployment) float64 {
 	return encoderBytes * float64(d.Layout.TP-1) / float64(d.Layout.TP)
 }
 
-// encoderProfile returns the peak bytes of the image encoder at vLLM's start, and those of its cache. vLLM encodes as
-// many of the largest images as the token budget holds, and at least one (profile_encoder_cache, MultiModalBudget).
+// encoderProfile returns the image encoder's peak bytes at vLLM's start, and the bytes of the encoder cache. vLLM
+// encodes as many of the largest images as the token budget holds, and at least one (profile_encoder_cache,
+// MultiModalBudget).
 func (s *Settings) encoderProfile(d *work.Deployment) (peak, cache float64) {
 	if d.Model.Vision.Hidden == 0 || !s.isVLLM() {
 		return 0, 0
@@ -35,6 +36,6 @@ func (s *Settings) encoderProfile(d *work.Deployment) (peak, cache float64) {
 	if strings.HasPrefix(d.Model.Type, "qwen3_vl") { // with the features of three inner layers (deepstack_visual_indexes)
 		width *= 4
 	}
-	return float64(images*encoder.Largest) *
-		(encoder.Held + encoder.Sharded/float64(shards)), float64(2 * budget * width)
+	return float64(images*encoder.Largest) * (encoder.Held + encoder.Sharded/float64(shards)),
+		float64(2 * budget * width)
 }

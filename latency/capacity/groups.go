@@ -13,7 +13,7 @@ import (
 type Group struct {
 	Kind      Kind
 	BlockSize int // tokens
-	Window    int // tokens; only for that kind
+	Window    int // tokens; set only if Kind is Window
 }
 
 // Grouped reports whether l, which may be nil, has KV cache groups.
@@ -24,8 +24,8 @@ func (l *Layout) Has(k Kind) bool {
 	return l != nil && slices.ContainsFunc(l.Layers, func(layers Layers) bool { return layers.Kind == k })
 }
 
-// Tokens returns how many tokens of full attention fit into blocks of blockSize tokens, or into those
-// of l's groups. Without full attention, it counts all groups. l may be nil.
+// Tokens returns how many tokens of full attention fit into the given number of blocks. If l has groups, their block
+// sizes replace blockSize, and a model without full attention counts all its groups. l may be nil.
 func (l *Layout) Tokens(blocks, blockSize int) int {
 	if !l.Grouped() {
 		return blocks * blockSize
@@ -40,7 +40,7 @@ func (l *Layout) Tokens(blocks, blockSize int) int {
 	return int(math.Round(float64(blocks) / blocksPerToken))
 }
 
-// planGrouped is the breakdown under the scheme Grouped.
+// planGrouped computes the breakdown under the scheme Grouped.
 func planGrouped(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	b := divideMemory(d, gpu, s, reserveNoWindow, 0)
 	b.Layout, b.Reserved = &Layout{Layers: Kinds(d)}, new(planReserved(d, gpu, s))
@@ -53,15 +53,15 @@ func planGrouped(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 
 	b.Layout.Groups, b.BlockBytes = splitIntoGroups(b.Layout.Layers, blockSize)
 
-	// The draft model's layer widens every block.
+	// Every block also holds the draft model's cache for its tokens.
 	b.BlockBytes = b.BlockBytes/float64(d.Layout.PP) + float64(float64(blockSize)*s.draftTokenBytes())
 	b.Blocks = int(math.Floor(b.Cache / b.BlockBytes))
 	return b
 }
 
-// splitIntoGroups splits layers into groups of equal width, and returns them with the bytes of a block. A
-// kind with smaller pages takes more tokens per block, or is padded if the sizes do not divide
-// (vLLM 0.35 unify_kv_cache_spec_page_size and _get_kv_cache_groups_uniform_page_size).
+// splitIntoGroups splits layers into groups with equally many layers, and returns the groups and the bytes of a block.
+// A kind with smaller pages takes more tokens per block, or is padded if the sizes do not divide (vLLM 0.35
+// unify_kv_cache_spec_page_size and _get_kv_cache_groups_uniform_page_size).
 func splitIntoGroups(kinds []Layers, blockSize int) (groups []Group, blockBytes float64) {
 	pageBytes := 0.0
 	minLayers := math.MaxInt
@@ -75,7 +75,7 @@ func splitIntoGroups(kinds []Layers, blockSize int) (groups []Group, blockBytes 
 		}
 	}
 
-	// A group is as wide as the rarest kind, unless the most frequent kind has under 1.5 times as many layers.
+	// A group has as many layers as the rarest kind, unless the most frequent kind has under 1.5 times as many.
 	layersPerGroup := minLayers
 	if 2*maxLayers < 3*minLayers {
 		layersPerGroup = maxLayers

@@ -10,8 +10,9 @@ import (
 // mlaBlockSize is the block size of MLA kernels, in tokens.
 const mlaBlockSize = 128
 
-// HybridBlock returns the smallest multiple of block whose page holds one linear-attention state,
-// as in vLLM's Platform._align_hybrid_block_size. Both count the tokens on one GPU.
+// HybridBlock returns the smallest block size whose page holds one linear-attention state, as in vLLM's
+// Platform._align_hybrid_block_size. The result is a multiple of the given block size, which MLA first raises to at
+// least 128. Without states, the given size is returned. Both sizes count the tokens on one GPU.
 func HybridBlock(d *work.Deployment, block int) int {
 	stateBytes := 0.0
 	bytesPerToken := 0.0
@@ -33,8 +34,8 @@ func HybridBlock(d *work.Deployment, block int) int {
 	return unit * int(math.Ceil(stateBytes/(bytesPerToken*float64(unit))))
 }
 
-// Sequences halves s.MaxSeqs until the reserved linear-attention states are no larger than the KV
-// cache. Only the scheme Reserved needs that.
+// Sequences returns s.MaxSeqs, halved until it reaches 1 or the reserved linear-attention states are no larger than the
+// KV cache. Under schemes other than Reserved, it returns s.MaxSeqs unchanged.
 func Sequences(d *work.Deployment, gpu *hardware.GPU, s Settings) int {
 	s.SampledSeqs = s.serverSeqs()
 	for ; s.MaxSeqs > 1 && s.Scheme.For(d) == Reserved; s.MaxSeqs /= 2 {

@@ -20,8 +20,8 @@ const (
 type Layers struct {
 	Kind   Kind
 	Count  int     // over all pipeline stages
-	Window int     // tokens; only for that kind
-	Bytes  float64 // in one layer on one GPU: of a token, or of a state
+	Window int     // tokens; set only if Kind is Window
+	Bytes  float64 // per token or per state, in one layer on one GPU
 }
 
 // Layout is how an engine divides the cache of a model with windows or states. It is not modified
@@ -35,9 +35,10 @@ type Layout struct {
 	States, StateChunk int
 }
 
-// TransferBytes returns the bytes that move a prompt to another pool: sent tokens of full attention,
-// the last window, and the states of all tp GPUs. tokenBytes is a token in all attention layers.
-// Groups move whole blocks (vLLM 0.35 NixlConnector, get_exchange_clipped_blocks).
+// TransferBytes returns the bytes needed to move a prompt to another pool: the full-attention cache of the tokens that
+// are sent, the last window, and the states of all tp GPUs. The arguments prompt and sent are token counts, and
+// tokenBytes is the size of a token in all attention layers. Groups move whole blocks (vLLM 0.35 NixlConnector,
+// get_exchange_clipped_blocks).
 func (l *Layout) TransferBytes(prompt, sent, tp int, tokenBytes float64) float64 {
 	var bytesPerToken, movedBytes, stateBytes float64 // on one GPU
 	for _, layers := range l.Layers {
@@ -58,7 +59,7 @@ func (l *Layout) TransferBytes(prompt, sent, tp int, tokenBytes float64) float64
 		bytesPerToken, movedBytes = bytesPerToken+bytes, movedBytes+float64(bytes*float64(tokens))
 	}
 
-	// tokenBytes over bytesPerToken scales the attention layers' bytes from one GPU to the caller's size of a token.
+	// movedBytes is for one GPU. The ratio tokenBytes / bytesPerToken scales it to the caller's size of a token.
 	return float64(stateBytes*float64(tp)) + movedBytes*tokenBytes/max(bytesPerToken, 1)
 }
 
@@ -73,7 +74,7 @@ func (l *Layout) blockSize(k Layers) int {
 }
 
 // StoredBytes returns what a cache tier holds of a model with groups: the bytes of a token of full
-// attention, and those of the windows and states at one position. The arguments are those of
+// attention, and the bytes of the windows and states at one position. The arguments are those of
 // [Layout.TransferBytes].
 func (l *Layout) StoredBytes(tp int, tokenBytes float64) (token, resume float64) {
 	// Find a position beyond all windows at which the blocks of all groups end.

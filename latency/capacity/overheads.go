@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// These constants are fitted to the start-up logs of real vLLM servers: those of inference-sim and
-// LLMServingSim for the versions that sort logits, and those of llm-d-planner (vLLM 0.19) for the later.
+// These constants are fitted to the start-up logs of real vLLM servers. The logs come from inference-sim and
+// LLMServingSim for the versions that sort logits, and from llm-d-planner (vLLM 0.19) for later versions.
 const (
 	bytesPerSortedLogit = 30 // while MaxSeqs sequences are sampled
 	bytesPerFusedLogit  = 14
@@ -17,15 +17,15 @@ const (
 	contextBytes     = 0.25e9 // the driver's context
 	bytesPerDoubling = 0.6e9  // added each time the GPUs in collectives double
 	fusedLinkBytes   = 2e9    // the minimum for collectives with their fused kernels
-	pcieBytes        = 0.2e9  // for collectives without a link of their own
+	pcieBytes        = 0.2e9  // for collectives between GPUs that have only PCIe
 )
 
 // These are fitted to the start-up logs in accuracy/errors.md.
 const (
 	graphLayerBytes = 16e6 // the CUDA graphs of a layer, at graphSeqs sequences or more
 	graphSeqs       = 256
-	// startBytes are taken before vLLM first measures. They count only where the free memory bounds the cache
-	// (measure_kv_cache_bytes).
+	// startBytes is the memory already in use when vLLM first measures. It counts only where the free memory bounds the
+	// cache (measure_kv_cache_bytes).
 	startBytes = 0.5e9
 )
 
@@ -75,8 +75,8 @@ func runtimeBytes(l work.Layout, gpu *hardware.GPU, s Settings) float64 {
 	return contextBytes + collectives
 }
 
-// compilePeakBytes returns the peak of a first start, in which torch.compile runs. Its size, that of the embedding, is
-// fitted to start-up logs.
+// compilePeakBytes returns the peak memory of a first start, in which torch.compile runs. The estimate, the size of the
+// embedding, is fitted to start-up logs.
 func (s *Settings) compilePeakBytes(d *work.Deployment) float64 {
 	if !s.Compiles {
 		return 0
@@ -89,8 +89,7 @@ func (s *Settings) graphBytes(d *work.Deployment) float64 {
 	if !s.Graphs {
 		return 0
 	}
-	return graphLayerBytes * float64(d.Model.Depth()*min(s.serverSeqs(), graphSeqs)) /
-		float64(graphSeqs*d.Layout.PP)
+	return graphLayerBytes * float64(d.Model.Depth()*min(s.serverSeqs(), graphSeqs)) / float64(graphSeqs*d.Layout.PP)
 }
 
 // expertWorkspaceBytes returns the two buffers that vLLM keeps for the experts of its largest pass
@@ -107,7 +106,7 @@ func (s *Settings) expertWorkspaceBytes(d *work.Deployment) float64 {
 }
 
 // ropeTableBytes returns the bytes of the RoPE tables, which every GPU holds. The full attention of Gemma 3 with a long
-// context has a second one, which vLLM lengthens by the scaling factor (LinearScalingRotaryEmbedding).
+// context has a second table, which vLLM lengthens by the scaling factor (LinearScalingRotaryEmbedding).
 func (s *Settings) ropeTableBytes(d *work.Deployment) float64 {
 	const unscaledContext, gemmaFactor = 32768, 8
 	elements := d.Model.RotaryTable()

@@ -14,7 +14,7 @@ type Pools struct {
 	// layers are cached like full attention.
 	WindowRatio float64
 	StateRatio  float64 // bytes of states per byte of KV cache
-	States      int     // states of a rank; 0: by StateRatio
+	States      int     // states of a rank; if 0, StateRatio decides
 }
 
 // fitsSeparatePools reports whether a model has full attention and either one size of window or states.
@@ -26,8 +26,8 @@ func fitsSeparatePools(d *work.Deployment) bool {
 	return kinds[len(kinds)-1].Kind == Full && !slices.ContainsFunc(kinds, isThirdKind)
 }
 
-// planSeparate is the breakdown under the scheme Separate. A block counts the pages of full attention and
-// their share of the window pool (SGLang 1.0 HybridSWAPoolConfigurator). The state pool has a spare
+// planSeparate computes the breakdown under the scheme Separate. A block counts the pages of full attention and
+// their part of the window pool (SGLang 1.0 HybridSWAPoolConfigurator). The state pool has a spare
 // state (KVCacheConfigurator._handle_max_mamba_cache).
 func planSeparate(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	memory, layout := divideMemory(d, gpu, s, reserveNoWindow, 0), &Layout{Layers: Kinds(d)}
@@ -46,8 +46,7 @@ func planSeparate(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 	if bytesByKind[State] > 0 {
 		layout.States, layout.StateChunk = s.Pools.States, stateChunk(d)
 		if layout.States == 0 {
-			layout.States = max(0,
-				int(memory.Cache*s.Pools.StateRatio/(1+s.Pools.StateRatio)/bytesByKind[State])-1)
+			layout.States = max(0, int(memory.Cache*s.Pools.StateRatio/(1+s.Pools.StateRatio)/bytesByKind[State])-1)
 		}
 		memory.States = float64(float64(layout.States+1) * bytesByKind[State])
 		memory.Cache = max(0, memory.Cache-memory.States)

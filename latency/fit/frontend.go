@@ -39,8 +39,7 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 
 	var deviations []float64
 	for i := range residuals {
-		deviations = append(deviations,
-			residuals[i].Value-residuals[i].Predict([]float64{front.Ms, front.TokenMs}))
+		deviations = append(deviations, residuals[i].Value-residuals[i].Predict([]float64{front.Ms, front.TokenMs}))
 	}
 
 	// The deviations include the wait for a running pass, which the simulation already models. So try none, half and
@@ -57,8 +56,8 @@ func FrontEnd(measured []Request, simulate func(*latency.Front) ([]Request, erro
 		if err != nil {
 			return nil, err
 		}
-		if candidateError := ttftError(measured, simulated, 0.5) + ttftError(measured, simulated, 0.9); candidateError <
-			bestError-minEffect {
+		if candidateError := ttftError(measured, simulated, 0.5) +
+			ttftError(measured, simulated, 0.9); candidateError < bestError-minEffect {
 			best, bestError = &candidate, candidateError
 		}
 	}
@@ -93,8 +92,7 @@ func fitFrontLine(residuals []Sample) *latency.Front {
 	samples := append([]Sample{
 		{[]float64{1, 0}, coeffs[0], 0.01},
 		{[]float64{0, tokens}, tokens * coeffs[1], 0.01},
-	},
-		residuals...)
+	}, residuals...)
 
 	// Least squares approaches least absolute deviations if each sample is reweighted by the inverse of its last error.
 	for range 100 {
@@ -119,8 +117,7 @@ func dropNoisySlope(line *latency.Front, residuals []Sample) *latency.Front {
 	flat := &latency.Front{Ms: max(0, Median(measuredValues(residuals)))}
 	absError := func(f *latency.Front) (sum float64) {
 		for i := range residuals {
-			sum += math.Abs(residuals[i].Predict([]float64{f.Ms, f.TokenMs}) -
-				residuals[i].Value)
+			sum += math.Abs(residuals[i].Predict([]float64{f.Ms, f.TokenMs}) - residuals[i].Value)
 		}
 		return sum
 	}

@@ -11,8 +11,8 @@ type Knob struct {
 	Prior, Low, High float64
 }
 
-// priorWeight returns the weight of a knob's squared distance from its prior, for measurements whose variance is noise.
-// The prior is normal, and the knob's range spans eight of its standard deviations.
+// priorWeight returns the weight of a knob's squared distance from its prior. noise is the variance of the
+// measurements. The prior is normal, and the knob's range spans eight standard deviations.
 func (k *Knob) priorWeight(noise float64) float64 {
 	deviation := (k.High - k.Low) / 8
 	return noise / float64(deviation*deviation)
@@ -148,8 +148,7 @@ func (s *knobSearch) selectKnobs() ([]float64, error) {
 	measured := s.measuredObservations()
 	for k, knob := range s.Knobs {
 		for i := range s.jacobian {
-			directions[k] = append(directions[k],
-				s.jacobian[i][k]*(knob.High-knob.Low)/measured[i])
+			directions[k] = append(directions[k], s.jacobian[i][k]*(knob.High-knob.Low)/measured[i])
 		}
 	}
 
@@ -191,13 +190,12 @@ func (s *knobSearch) selectKnobs() ([]float64, error) {
 	return effects, nil
 }
 
-// step moves towards a lower loss and reports whether it moved.
+// step tries to move the knobs towards a lower loss. It returns false if they stay unchanged.
 func (s *knobSearch) step() (bool, error) {
 	target, noise := s.solveLinear(s.linearSamples())
 	stepSize := 0.0
 	for j, k := range s.activeKnobs {
-		stepSize = max(stepSize, math.Abs(target[j]-s.knobValues[k])/
-			(s.Knobs[k].High-s.Knobs[k].Low))
+		stepSize = max(stepSize, math.Abs(target[j]-s.knobValues[k])/(s.Knobs[k].High-s.Knobs[k].Low))
 	}
 	if stepSize < minStep {
 		return false, nil

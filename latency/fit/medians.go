@@ -93,7 +93,6 @@ func (m *Medians) observations(measured *Medians) (present []float64) {
 	return present
 }
 
-// measuredObservations returns the observations of all load points.
 func (l *Loop) measuredObservations() []float64 { return l.observationsOf(l.Measured) }
 
 // observationsOf flattens the medians of all load points. It keeps only the statistics that were also measured.
@@ -147,9 +146,10 @@ func (s *knobSearch) linearSamples() []Sample {
 	return samples
 }
 
-// solveLinear minimises the squared relative errors of linearised samples, plus a pull of each knob to its prior.
-// The pull grows with the noise, which is the variance that the fit leaves. So exact measurements move
-// the knobs freely, and noisy ones move only those that they depend on strongly. The last weight is that of the intercept, 1.
+// solveLinear minimises the squared relative errors of linearised samples, plus a pull of each knob to its prior. The
+// pull grows with the noise, which is the variance of the residuals. So exact measurements move the knobs freely, and
+// noisy measurements move only the knobs with a strong effect. The last weight belongs to the intercept, and is always
+// 1.
 func (s *knobSearch) solveLinear(samples []Sample) (weights []float64, noise float64) {
 	var low, high, sampleWeights []float64
 	for i := range samples {
@@ -168,9 +168,7 @@ func (s *knobSearch) solveLinear(samples []Sample) (weights []float64, noise flo
 		normal, rhs := normalEquations(samples, measuredValues(samples), sampleWeights, Prior{Weights: low})
 		for j, k := range s.activeKnobs {
 			pull := s.Knobs[k].priorWeight(noise)
-			normal[j][j], rhs[j] =
-				normal[j][j]+pull,
-				rhs[j]+float64(pull*s.Knobs[k].Prior)
+			normal[j][j], rhs[j] = normal[j][j]+pull, rhs[j]+float64(pull*s.Knobs[k].Prior)
 		}
 		weights = solveBounded(normal, rhs, low, high)
 		if round == noiseRounds {

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// withoutMistimed drops passes with implausible times, for example from an early end timestamp. It
-// compares each pass with others of its kind, so a kind that the model fits badly is kept. elapsed
-// also includes outliers whose time really passed: slow passes short of a stall, and short passes
-// whose remaining time was logged under a neighbour.
+// withoutMistimed drops passes with implausible times, for example from an early end timestamp. It compares each pass
+// with others of its kind, so a kind that the model fits badly is kept. The second result, elapsed, also includes
+// outliers whose time really passed: slow passes that did not stall, and short passes whose remaining time was logged
+// under a neighbour.
 func withoutMistimed(log []Logged, predict func(*Logged) float64) (wellTimed, elapsed []Logged) {
 	const minPassesOfKind = 5
 	ratios, ratiosByKind := make([]float64, len(log)), map[passKind][]float64{}
@@ -40,9 +40,7 @@ func withoutMistimed(log []Logged, predict func(*Logged) float64) (wellTimed, el
 		}
 
 		// An outlier's time really elapsed if the pass or a neighbour was slow, unless the pass stalled.
-		if isWellTimed ||
-			(slices.Max(ratios[max(0, i-1):min(len(log), i+2)]) > 1.5 &&
-				ratios[i] < 10) {
+		if isWellTimed || (slices.Max(ratios[max(0, i-1):min(len(log), i+2)]) > 1.5 && ratios[i] < 10) {
 			elapsed = append(elapsed, log[i])
 		}
 	}

@@ -49,10 +49,9 @@ type passLogLine struct {
 	Tokens  int64      `json:"tokens"`         // tokens of the whole pass, verified drafts included
 }
 
-// maxLineBytes is the longest line of a pass log, in bytes.
 const maxLineBytes = 1 << 22
 
-// ReadPassLog reads a pass log in JSON Lines. Fields that do not affect the price are optional.
+// ReadPassLog reads a pass log in JSON Lines. Fields that do not affect the predicted time are optional.
 // file is used only in errors.
 func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 	var passes []Logged
@@ -80,10 +79,8 @@ func ReadPassLog(file string, r io.Reader) ([]Logged, error) {
 		}
 
 		// A pause before a pass with decodes counts as scheduler time if it is under half as long as the pass.
-		if end, ok := lastEndMs[line.engineID]; ok &&
-			line.Decodes > 0 &&
-			logged.StartMs > end &&
-			logged.StartMs-end < logged.Ms()/2 {
+		if end, ok := lastEndMs[line.engineID]; ok && line.Decodes > 0 &&
+			logged.StartMs > end && logged.StartMs-end < logged.Ms()/2 {
 			logged.GapMs = logged.StartMs - end
 		}
 		lastEndMs[line.engineID] = logged.EndMs
@@ -109,7 +106,6 @@ func (l *passLogLine) parse(text []byte) error {
 	return err
 }
 
-// toLogged validates and converts the line.
 func (l *passLogLine) toLogged() (Logged, error) {
 	if l.Start == nil || l.End == nil {
 		return Logged{}, usererr.Needs("a line of a pass log", "both t_start_ns and t_end_ns")
@@ -152,7 +148,7 @@ func (l *passLogLine) toLogged() (Logged, error) {
 type Dropped struct {
 	WarmUp   int `json:"warm_up"`  // the first ones
 	Stalled  int `json:"stalled"`  // over 10× their neighbours' time, with at most 10× the tokens
-	Empty    int `json:"empty"`    // computed nothing, or took no time
+	Empty    int `json:"empty"`    // computed no tokens, or took no time
 	Crowded  int `json:"crowded"`  // removed by downsampling
 	Mistimed int `json:"mistimed"` // far shorter or longer than others of their kind
 }
@@ -229,9 +225,7 @@ func downsample(log []Logged, maxPerKind int) []Logged {
 		k := l.kind()
 		i := seen[k]
 		seen[k]++
-		return i*maxPerKind/count[k] == (i-1)*maxPerKind/count[k] &&
-			count[k] > maxPerKind &&
-			i > 0
+		return i*maxPerKind/count[k] == (i-1)*maxPerKind/count[k] && count[k] > maxPerKind && i > 0
 	})
 }
 

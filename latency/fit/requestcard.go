@@ -16,8 +16,8 @@ type RequestCard struct {
 	Runs     int    `json:"runs"` // simulations of each load point
 }
 
-// KeptRequestTime reports whether the fit left the time per request outside the engine as it was assumed, so that
-// RequestUs is no measurement. It is false for a card without the knob "request".
+// KeptRequestTime reports whether the fit left the front-end time per request at its prior, so that RequestUs is an
+// assumption rather than a measurement. It is false for a card without the knob "request".
 func (r *RequestCard) KeptRequestTime() bool {
 	return slices.ContainsFunc(r.Knobs, func(k KnobCard) bool { return k.Name == "request" && !k.Told })
 }
@@ -29,17 +29,18 @@ type PointCard struct {
 	LeftOut   int     `json:"left_out"` // requests that did not complete
 	Measured  Medians `json:"measured"`
 	Predicted Medians `json:"predicted"`
-	// Before holds the medians without a correction, and Reasons why requests were left out of one.
+	// Before holds the predicted medians without the correction. Reasons counts, by reason, the requests that the
+	// correction's fit left out.
 	Before  Medians        `json:"before,omitzero"`
 	Reasons map[string]int `json:"left_out_reasons,omitempty"`
 	// Prefix cache hit rates, in % of prompt tokens, or -1 if unknown. A large difference points to
 	// a simulation mismatch unrelated to latency.
 	CachedMeasured  float64 `json:"cached_measured"`
 	CachedPredicted float64 `json:"cached_predicted"`
-	// Images is set if its requests had images, and these were priced.
+	// Images is set if the load point's requests had images, and the simulation included their time.
 	Images bool `json:"images,omitempty"`
-	// AsText is Predicted with the experts that text chooses. It is set only if the load was fitted with those of
-	// random tokens.
+	// AsText is like Predicted, but with the expert routing of real text. It is set only if the load point was fitted
+	// with the routing of random tokens.
 	AsText Medians `json:"as_text,omitzero"`
 }
 

@@ -27,7 +27,7 @@ type Prior struct {
 
 // Solve minimises the squared errors relative to the prediction, so a time that was logged far too
 // short cannot dominate. Each weight stays within its bounds and is pulled towards its prior in
-// proportion to the part's mean time share. Huber weights limit the influence of outliers.
+// proportion to the part's mean fraction of the time. Huber weights limit the influence of outliers.
 func Solve(samples []Sample, prior Prior) ([]float64, error) {
 	if len(samples) == 0 {
 		return nil, usererr.New("there are no samples to fit")
@@ -39,7 +39,8 @@ func Solve(samples []Sample, prior Prior) ([]float64, error) {
 		sampleWeights[i] = samples[i].weight()
 	}
 
-	// The first round has no predictions yet, so its errors are relative to the measured times, raised to their median.
+	// The first round has no predictions yet, so each error is relative to the measured time, or to the median time if
+	// that is larger.
 	scale := measuredValues(samples)
 	minScale, median := Quantile(scale, 0.1), Median(scale)
 	for i := range scale {
@@ -108,8 +109,8 @@ func normalEquations(
 
 	for j := range n {
 		// Even a rare part is weakly regularised.
-		pull := float64(prior.Strength * totalWeight * max(timeFractions[j], minTimeFraction) *
-			max(timeFractions[j], minTimeFraction))
+		pull := float64(prior.Strength * totalWeight *
+			max(timeFractions[j], minTimeFraction) * max(timeFractions[j], minTimeFraction))
 		normal[j][j] += pull
 		rhs[j] += float64(pull * prior.Weights[j])
 		for k := range j {
@@ -156,7 +157,7 @@ func solveBounded(normal [][]float64, rhs, low, high []float64) []float64 {
 	return w
 }
 
-// updateHuberWeights stores the Huber weight of each sample in sampleWeights.
+// updateHuberWeights sets sampleWeights to each sample's own weight, reduced if its error exceeds [huberLimit].
 func updateHuberWeights(samples []Sample, scale, weights, sampleWeights []float64) {
 	absErrors := make([]float64, len(samples))
 	for i := range samples {

@@ -27,7 +27,7 @@ type Sums struct {
 	Weights  []float64      // one weight for each of SumParts
 	Title    string         // for Name
 	Known    string         // for Predicts
-	FrontEnd *latency.Front // nil: unknown
+	FrontEnd *latency.Front // nil if unknown
 }
 
 // Front returns the per-request front-end time, or nil if it is unknown.
@@ -39,7 +39,7 @@ func (s *Sums) Name() string { return s.Title }
 // Predicts implements [latency.Predictor].
 func (s *Sums) Predicts() string { return s.Known }
 
-// Needs returns Sums.
+// Needs returns [latency.Sums].
 func (*Sums) Needs() latency.Detail { return latency.Sums }
 
 // Cost implements [latency.Model].
@@ -60,15 +60,16 @@ func (s *Sums) Decodes(first *latency.Pass, dst []float64) error {
 	return nil
 }
 
-// predictMs returns the price of a pass. An empty pass is free.
 func (s *Sums) predictMs(p *latency.Pass) float64 {
 	if p.PrefillNew+p.DecodeNew == 0 {
 		return 0
 	}
 	w := s.Weights
-	return w[0] + float64(w[1]*float64(p.PrefillNew)) +
+	return w[0] +
+		float64(w[1]*float64(p.PrefillNew)) +
 		float64(w[2]*float64(p.PrefillPairs)) +
-		float64(w[3]*float64(p.DecodeNew)) + float64(w[4]*float64(p.DecodeContext))
+		float64(w[3]*float64(p.DecodeNew)) +
+		float64(w[4]*float64(p.DecodeContext))
 }
 
 // String returns the formula with its weights.

@@ -30,8 +30,9 @@ type GPU struct {
 	Host   float64 // to the host's memory, bytes/s per direction
 	RDMA   float64 // to GPUs of other domains, bytes/s per direction
 	Domain int     // number of GPUs connected by Link
-	Node   int     // number of GPUs in a usual machine; 0: those of the domain, at most 8
-	// Devices is the number of devices that a server sees for one GPU, whose figures are their sum; 0 means 1.
+	Node   int     // number of GPUs in a usual machine; 0 means min(Domain, 8)
+	// Devices is the number of devices that a server sees for one GPU; 0 means 1. The rates and sizes above are totals
+	// over these devices.
 	Devices int
 
 	Source string
@@ -56,9 +57,9 @@ func Generations() []string {
 	return generations
 }
 
-// ReadCSV parses GPUs in the format of gpus.csv. Comments start with # and empty cells mean unknown.
-// The columns name, generation, bf16_tflops, hbm_gbps and memory_bytes are required. file is used in
-// errors. A GPU that keeps a name of the catalogue keeps that GPU's aliases, which identify a GeForce card.
+// ReadCSV parses GPUs in the format of gpus.csv. Comments start with # and empty cells mean unknown. The columns name,
+// generation, bf16_tflops, hbm_gbps and memory_bytes are required. file is used in errors. A GPU with the name of a
+// catalogue entry inherits the entry's aliases, because GeForce cards are recognised by an alias.
 func ReadCSV(file string, text []byte) ([]GPU, error) {
 	gpus, err := readRows(file, text)
 	for i, g := range gpus {

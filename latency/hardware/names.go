@@ -35,7 +35,7 @@ func Find(name string) (GPU, error) {
 		return GPU{}, &invalid.NameError{Name: name, Wording: unknownGPUError(name, parsed.product)}
 	}
 
-	// Among several variants, prefer the one that the bare product name stands for.
+	// Among several variants, prefer the one that has the bare product as its name or alias.
 	defaultIndex := slices.IndexFunc(matches, func(entry catalogueEntry) bool {
 		return slices.Contains(entry.names, parsedName{product: parsed.product})
 	})
@@ -65,11 +65,13 @@ var namePatterns = sync.OnceValue(
 		p.form = regexp.MustCompile(`(sxm)[2-6]?\b|(pci ?e|nvl)\b`)
 		p.size = regexp.MustCompile(`\b([1-9]\d*(?:\.\d+)?) ?(gi?b?|mi?b)\b`)
 		p.bareSize = regexp.MustCompile(`(\d.* [1-9]\d\d?) *$`)
-		p.memoryType = regexp.MustCompile(`\b(hbm(2|3e?)?|gddr\dx?)\b`) // HBM2e is missing, because it tells an H100's form
+
+		// HBM2e is left out on purpose, because it identifies the form factor of an H100.
+		p.memoryType = regexp.MustCompile(`\b(hbm(2|3e?)?|gddr\dx?)\b`)
 		return p
 	})
 
-// parseName takes a name apart. A second form or size stays in the product, which then matches no GPU.
+// parseName takes a name apart. A second form factor or size stays in the product, which then matches no GPU.
 func parseName(name string) (parsed parsedName) {
 	patterns := namePatterns()
 	text := patterns.punctuation.ReplaceAllString(strings.ToLower(name), " ")
@@ -80,7 +82,7 @@ func parseName(name string) (parsed parsedName) {
 		text = strings.Replace(text, m[0], " ", 1)
 	}
 
-	// A number of one or two digits at the end, after the model number, is a size in GB.
+	// A number of two or three digits at the end, after the model number, is a size in GB.
 	text = patterns.bareSize.ReplaceAllString(text, "${1}gb")
 	if loc := patterns.size.FindStringSubmatchIndex(text); loc != nil {
 		parsed.memoryGiB, _ = strconv.ParseFloat(text[loc[2]:loc[3]], 64) // the pattern matches only numbers
@@ -119,8 +121,8 @@ var catalogueEntries = table.Embedded("gpus.csv", gpusCSV, func(
 	return entries, t.Err()
 })
 
-// matches reports whether a parsed name fits the GPU. If all of a GPU's names state its size, it is sold with several,
-// and the parsed name must state one too.
+// matches reports whether a parsed name fits the GPU. If all of a GPU's names include its memory size, the product is
+// sold in several sizes, and the parsed name must include the size too.
 func (e *catalogueEntry) matches(parsed parsedName) bool {
 	productMatches := slices.ContainsFunc(e.names, func(entryName parsedName) bool {
 		return entryName.product == parsed.product && (parsed.memoryGiB > 0 || entryName.memoryGiB == 0)
@@ -129,7 +131,8 @@ func (e *catalogueEntry) matches(parsed parsedName) bool {
 	return productMatches && sizeMatches && e.hasFormFactor(parsed.formFactor)
 }
 
-// hasFormFactor reports whether the card has a form factor. An SXM module's link is faster than that to its host.
+// hasFormFactor reports whether the card has the given form factor; "" matches any. An SXM module is recognised by a
+// GPU-to-GPU link that is faster than its host link.
 func (e *catalogueEntry) hasFormFactor(form string) bool {
 	switch form {
 	case "sxm":
@@ -159,8 +162,8 @@ func unknownGPUError(name, product string) *usererr.Error {
 		}
 	}
 
-	// Variants are the same product in another size or form factor. Related GPUs have their product or model number
-	// inside the name.
+	// Variants are the same product in another size or form factor. A GPU is related if the unknown name contains its
+	// product or model number.
 	var names, variants, related []string
 	var exportCommand string
 	digits := regexp.MustCompile(`\d{3,}`)

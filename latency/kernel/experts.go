@@ -6,12 +6,13 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// portableKernelGPU is the GPU from which Blackwell borrows the experts' kernels that it has no table of.
+// portableKernelGPU is the GPU from which Blackwell borrows the laws of expert kernels that were not measured on
+// Blackwell.
 const portableKernelGPU = "h200-sxm"
 
-// Experts returns the law of the experts' kernel with a name, such as triton; "" is the default one. If
-// that kernel has no table for the GPU and format, it keeps the FLOP/s and bytes/s of its nearest table:
-// Marlin, which has tables for both, is about as fast on a B200 as on an H200.
+// Experts returns the law of the named expert kernel, such as triton; "" selects the default kernel. A kernel without a
+// table for the GPU and format keeps the FLOP/s and bytes/s of its nearest table. The evidence is Marlin, whose tables
+// show about the same speed on a B200 and an H200.
 func (t *Tables) Experts(gpu *hardware.GPU, format precision.Format, name string) (Law, error) {
 	defaultLaw, err := t.Law(work.Experts, gpu, format, name)
 	if err != nil || name == "" {
@@ -29,7 +30,8 @@ func (t *Tables) Experts(gpu *hardware.GPU, format precision.Format, name string
 	return defaultLaw, nil
 }
 
-// portedLaw returns the row's law for another GPU and format. It is no faster than their default kernel.
+// portedLaw returns the row's law for a GPU and format. If the generation or the format differs from the row's, the
+// compute and memory efficiencies are rescaled, and capped by those of defaultLaw.
 func (r *lawRow) portedLaw(gpu *hardware.GPU, format precision.Format, defaultLaw Law) Law {
 	law := r.law
 	law.Borrowed = r.gpu != gpu.Name || r.format != format.Name
@@ -43,8 +45,7 @@ func (r *lawRow) portedLaw(gpu *hardware.GPU, format precision.Format, defaultLa
 
 	// Rescale the efficiencies so that the kernel keeps its absolute FLOP/s and bytes/s.
 	bandwidthRatio := sourceGPU.Bandwidth / gpu.Bandwidth
-	law.Compute = min(defaultLaw.Compute,
-		law.Compute*sourceGPU.Peak(sourceFormat.Unit)/gpu.Peak(format.Unit))
+	law.Compute = min(defaultLaw.Compute, law.Compute*sourceGPU.Peak(sourceFormat.Unit)/gpu.Peak(format.Unit))
 	law.Memory = min(defaultLaw.Memory, law.Memory*bandwidthRatio)
 	law.Side *= bandwidthRatio
 	law.Best = defaultLaw.Best

@@ -9,19 +9,19 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// This file holds what is known of some cards' kernels from other sources than the tables.
+// This file holds kernel behaviour of particular cards that is known from sources other than the benchmark tables.
 
 func isGeForce(gpu *hardware.GPU) bool {
 	return slices.ContainsFunc(gpu.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
 }
 
-// A GeForce card accumulates in fp32 at half the rate of the cards that it borrows from, so its kernels get
-// closer to that lower peak. An RTX 4090's 16-bit GEMMs reach 96 % of it in henry2-9/llm-inference-bench,
-// and 100 % in LLMServingSim's profile. The other two efficiencies are estimates.
+// A GeForce card accumulates in fp32 at half the rate of the cards whose laws it borrows, so its kernels get closer to
+// its lower peak. An RTX 4090's 16-bit GEMMs reach 96 % of the peak in henry2-9/llm-inference-bench, and 100 % in
+// LLMServingSim's profile. geForceFP8GEMM and geForceAttention are estimates.
 const geForceGEMM, geForceFP8GEMM, geForceAttention = 0.95, 0.8, 0.8
 
 // adaptToGeForce changes the compute efficiency of another card's law. The FP4 and INT8 units run at their full
-// rate, and keep theirs.
+// rate, so their efficiencies stay unchanged.
 func adaptToGeForce(law *Law, class work.Class, gpu *hardware.GPU, format precision.Format) {
 	switch {
 	case class == work.ContextAttention:
@@ -35,9 +35,9 @@ func adaptToGeForce(law *Law, class work.Class, gpu *hardware.GPU, format precis
 	}
 }
 
-// FlashAttention 2 splits no sequence that has several query tokens, so one processor walks its whole context
-// (pull requests 176 and 190 of vllm-project/flash-attention). The time on GeForce is that of the RTX 3090 Ti and
-// 3090 in pull requests 190 and 193. The other is fitted to Deep-AI-Evo's serving benchmark of an RTX PRO 6000.
+// FlashAttention 2 does not split a sequence that has several query tokens, so one SM reads its whole context (pull
+// requests 176 and 190 of vllm-project/flash-attention). geForceUnsplitNs comes from the RTX 3090 Ti and 3090 in pull
+// requests 190 and 193. unsplitNs is fitted to Deep-AI-Evo's serving benchmark of an RTX PRO 6000.
 const unsplitNs, geForceUnsplitNs = 0.12, 0.34
 
 // unsplitMs returns [Law.UnsplitMs]. vLLM has other kernels for other generations and for an fp8 cache.

@@ -28,10 +28,10 @@ type Law struct {
 	// Fill is the number of queries × heads in one full wave on the GPU. A smaller prefill chunk
 	// takes just as long. For decodes it counts sequences × KV heads.
 	Fill float64
-	// Best is the fraction of the peak that the best measured kernel reaches; 0: unknown.
+	// Best is the fraction of the peak that the best measured kernel reaches, or 0 if unknown.
 	Best float64
 	// UnsplitMs is the minimum time of decode attention that verifies draft tokens, for each key of the longest
-	// sequence and each element of a head. It is 0 if the kernel splits such a sequence among processors.
+	// sequence and each element of a head. It is 0 if the kernel splits such a sequence among SMs.
 	UnsplitMs float64
 }
 
@@ -50,7 +50,7 @@ func (l *Law) Pairs(pairs, queries, deepest float64, heads int) float64 {
 }
 
 // ExtraKeys returns the number of keys that decodes pay for beyond those they read. perHead is
-// 1 / KV heads. A kernel can split a long sequence only so far, so few of them leave part
+// 1 / KV heads. A kernel can split a long sequence only so far, so a small batch leaves part
 // of the bandwidth unused.
 func (l *Law) ExtraKeys(reads, seqs, longest, perHead float64) float64 {
 	extra := float64(l.Ramp * seqs)
@@ -102,7 +102,7 @@ func (l *Law) Terms(o *work.Op, gpu *hardware.GPU) Terms {
 	return t
 }
 
-// atEfficiency divides a peak-speed time by an efficiency. It returns 0 if that is 0.
+// atEfficiency divides a peak-speed time by an efficiency. It returns 0 if the efficiency is 0.
 func atEfficiency(ms, efficiency float64) float64 {
 	if efficiency == 0 {
 		return 0
@@ -137,7 +137,7 @@ func Wire(o *work.Op) float64 {
 }
 
 // Dispatch and combine across nodes take this fixed time, and reach this fraction of the network's
-// bandwidth. With them, the law is within 10 % of the latencies in DeepEP's README for 16 to 256 GPUs.
+// bandwidth. With these values, the law is within 10 % of the latencies in DeepEP's README for 16 to 256 GPUs.
 const networkLaunchMs, networkEfficiency = 0.035, 0.9
 
 // Ms returns the time of a collective between the GPUs of o.
@@ -154,8 +154,8 @@ func (m *Message) Launch(o *work.Op) float64 {
 	return m.LaunchMs
 }
 
-// MessageLimits returns a collective's times at full bandwidth, in ms: of its wire bytes, and of those
-// that a dispatch or combine sends over the network meanwhile.
+// MessageLimits returns a collective's times at full bandwidth. linkMs is for its [Wire] bytes, and networkMs for the
+// bytes that a dispatch or combine sends over the network at the same time.
 func MessageLimits(o *work.Op, gpu *hardware.GPU) (linkMs, networkMs float64) {
 	bandwidth := min(gpu.Link, gpu.Between(o.Ranks))
 	switch o.Class {

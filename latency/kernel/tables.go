@@ -31,8 +31,8 @@ type Tables struct {
 // lawRow is a row of efficiency.csv.
 type lawRow struct {
 	class               work.Class
-	gpu, format, family string // "*": any
-	engine              string // "": any engine without a row of its own
+	gpu, format, family string // "*" matches any
+	engine              string // "" matches any engine without a row of its own
 	law                 Law
 }
 
@@ -190,10 +190,11 @@ var referenceGPUs = map[string][]string{
 	"cdna2": {"mi300x"}, "cdna3": {"mi300x"}, "cdna4": {"mi300x"},
 }
 
-// preferredTableGPU returns the GPU whose tables come first for gpu. Hopper has two, which differ only in bandwidth,
-// and the nearer one is preferred. Both H20s have the same processors, and so take the same tables.
+// preferredTableGPU returns the GPU whose tables are tried right after gpu's own. Hopper has tables for the H100 and
+// the H200, which differ only in bandwidth, and the nearer one is preferred. Both H20s have the same SMs, and so use
+// the same tables.
 func preferredTableGPU(gpu *hardware.GPU) string {
-	const midBandwidth = 4010e9 // the geometric mean of their bandwidths
+	const midBandwidth = 4010e9 // the geometric mean of the H100's and the H200's bandwidths
 	if gpu.Generation == "hopper" && gpu.Bandwidth > midBandwidth && gpu.Name != "h20-141" {
 		return "h200-sxm"
 	}
@@ -230,7 +231,6 @@ func (t *Tables) Law(class work.Class, gpu *hardware.GPU, format precision.Forma
 		class, format.Name, gpu.Name)
 }
 
-// adaptedLaw returns a row's law for a GPU and format.
 func (t *Tables) adaptedLaw(r *lawRow, gpu *hardware.GPU, format precision.Format) Law {
 	law := r.law
 	law.Borrowed = r.gpu != "*" && (r.gpu != gpu.Name || r.format != format.Name)
@@ -252,15 +252,15 @@ func (t *Tables) adaptedLaw(r *lawRow, gpu *hardware.GPU, format precision.Forma
 // bestMemoryEfficiency is the fraction of the bandwidth that the best kernels of the tables reach.
 const bestMemoryEfficiency = 0.97
 
-// maxBandwidthPerSM is the H20's bandwidth for each processor over the H100's. It has 78 against 132
-// of them, and owes the rest of its low peak to weaker matrix units.
+// maxBandwidthPerSM is the H20's bandwidth per SM relative to the H100's. The H20 has 78 SMs and the H100 has 132; the
+// rest of the gap between their peaks is due to the H20's weaker matrix units.
 const maxBandwidthPerSM = 2
 
-// adaptMemoryEfficiency changes the row's memory efficiencies for another GPU of the same generation. What a kernel
-// loses against bestMemoryEfficiency is time of the processors, so it loses less where they have less bandwidth to
-// fill. That explains most of the difference between the tables of the H200 and the H100, whose auxiliary kernels gain
-// nothing from more bandwidth. Only on Hopper does a kernel also lose more, because elsewhere a lower peak need not
-// mean fewer processors.
+// adaptMemoryEfficiency changes the law's memory efficiencies for another GPU of the row's generation. A kernel falls
+// short of bestMemoryEfficiency because of time spent in the SMs, so the shortfall is smaller on a GPU with less
+// bandwidth per SM. That explains most of the difference between the tables of the H200 and the H100, whose auxiliary
+// kernels gain nothing from more bandwidth. The shortfall may grow only on Hopper, because elsewhere a lower peak need
+// not mean fewer SMs.
 func (r *lawRow) adaptMemoryEfficiency(law *Law, gpu *hardware.GPU) {
 	if r.gpu == gpu.Name || r.gpu == "*" {
 		return
@@ -283,7 +283,7 @@ func (r *lawRow) adaptMemoryEfficiency(law *Law, gpu *hardware.GPU) {
 	}
 }
 
-// adaptToINT8 changes the row's compute efficiency for the INT8 unit, which has no tables. A higher peak shortens
+// adaptToINT8 changes the law's compute efficiency for the INT8 unit, which has no tables. A higher peak shortens
 // only the multiplications, not the time that a kernel loses around them. From the bf16 GEMMs of the H100 and the
 // L40S, this rule gives efficiencies of 0.73 and 0.48 for FP8, where 0.62 and 0.53 were measured.
 func (r *lawRow) adaptToINT8(law *Law, gpu *hardware.GPU, format precision.Format) {
@@ -384,14 +384,14 @@ func (t *Tables) Collective(o *work.Op, gpu *hardware.GPU, custom bool) (Message
 	return law, nil
 }
 
-// A usual server has four PCIe cards at each CPU socket. A ring over more crosses between the sockets,
-// and each of its steps then takes socketStepMs: an all-reduce of a few bytes over eight cards takes
-// 42 and 54 µs in NCCL's issues 1530 and 1439, twice as long as in the tables. Other collectives keep their
-// laws: two of them in a layer add 36 µs to a published step with context parallelism on such a server.
+// A usual server has four PCIe cards at each CPU socket. A ring over more cards crosses between the sockets, and each
+// of its steps then takes socketStepMs: an all-reduce of a few bytes over eight cards takes 42 and 54 µs in NCCL's
+// issues 1530 and 1439, twice as long as in the tables. Other collectives keep their laws: in a published step with
+// context parallelism on such a server, two such collectives in a layer add 36 µs.
 const gpusPerSocket, socketStepMs = 4, 0.0035
 
-// linkDistance returns the ratio between the link bandwidths of gpu and the row's GPU. It is 0 if both are PCIe,
-// and for gpu's own row of another link.
+// linkDistance returns the ratio between the link bandwidths of gpu and the row's GPU. It is 0 if both use PCIe, or if
+// gpu does not use PCIe and is the row's GPU.
 func (r *messageRow) linkDistance(gpu *hardware.GPU) float64 {
 	overPCIe := support.JoinedByPCIe(gpu)
 	if (overPCIe && support.JoinedByPCIe(&r.gpu)) || (!overPCIe && r.gpu.Name == gpu.Name) {
@@ -408,7 +408,7 @@ func measuredClass(c work.Class) work.Class {
 	return c
 }
 
-// isBetterMatch reports whether r is a better match than best.
+// isBetterMatch compares two rows of one GPU. The kind of kernel, custom or not, matters more than the rank count.
 func isBetterMatch(r, best *messageRow, ranks int, custom bool) bool {
 	if (r.isCustom == custom) != (best.isCustom == custom) {
 		return r.isCustom == custom

@@ -42,13 +42,7 @@ var (
 	BF16     = Format{Name: "bf16", Bytes: 2, Input: 2, Unit: BF16Unit}
 	FP8      = Format{Name: "fp8", Bytes: 1, Input: 1, Unit: FP8Unit, Quantizes: true}
 	FP8Block = Format{Name: "fp8-block", Bytes: 1 + 4.0/16384, Input: 1, Unit: FP8Unit, Quantizes: true}
-	NVFP4    = Format{
-		Name:      "nvfp4",
-		Bytes:     0.5 + 1.0/16,
-		Input:     0.5 + 1.0/16,
-		Unit:      FP4Unit,
-		Quantizes: true,
-	}
+	NVFP4    = Format{Name: "nvfp4", Bytes: 0.5 + 1.0/16, Input: 0.5 + 1.0/16, Unit: FP4Unit, Quantizes: true}
 	MXFP4    = Format{Name: "mxfp4", Bytes: 0.5 + 1.0/32, Input: 2, Unit: BF16Unit}
 	MXFP4FP8 = Format{Name: "mxfp4-fp8", Bytes: 0.5 + 1.0/32, Input: 1, Unit: FP8Unit, Quantizes: true}
 	INT4     = Format{Name: "int4", Bytes: 0.5 + 3.0/128, Input: 2, Unit: BF16Unit}

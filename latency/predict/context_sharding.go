@@ -10,10 +10,10 @@ import (
 
 // chooseContextSharding sets what a server divides among the GPUs of a rank, besides heads and the cache.
 //
-// Under decode context parallelism SGLang keeps the draft model's cache and an indexer's keys on every
-// GPU, the latter except for Kimi K3.1 (pool_configurator.py). vLLM 0.35 divides the prompt tokens of
-// sparse attention on NVIDIA's GPUs; together with decode context parallelism only on Blackwell, and
-// only if that spans all GPUs (SparseMLACommonImpl.use_shardq).
+// Under decode context parallelism (DCP), SGLang replicates the draft model's cache on every GPU. It also replicates an
+// indexer's keys, except for Kimi K3.1 (pool_configurator.py). vLLM 0.35 divides the prompt tokens of sparse attention
+// on NVIDIA's Hopper and Blackwell. With DCP it does so only on data-centre Blackwell, and only if DCP spans all GPUs
+// of the rank (SparseMLACommonImpl.use_shardq).
 func chooseContextSharding(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU) {
 	defaults, l := findServerDefaults(d), w.Layout
 	isHopperOrBlackwell := gpu.Generation == "hopper" || strings.HasPrefix(gpu.Generation, "blackwell")

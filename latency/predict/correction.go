@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// loadCard reads a fitted model, once for each path.
+// loadCard reads a fitted model. Unless l is nil, the result is cached by path.
 func (l *Loader) loadCard(path string) (*fit.Card, error) {
 	read := func(path string) (*fit.Card, error) {
 		text, err := textfile.ReadFile(path)
@@ -81,15 +81,16 @@ func (l *Loader) CorrectionOf(s latency.Settings) *fit.Card {
 	return card
 }
 
-// Correction is a fit to a user's measurements, as it applies to one deployment. Its factor, and the terms
-// that a fit to several loads adds, carry to other loads, layouts and number formats, but not to another
-// model. They do not improve the times of another GPU or engine (accuracy/errors.md), but apply to them so
-// that no setup wins a comparison because it was not measured.
+// Correction is a fit to a user's measurements, as it applies to one deployment. Its factor, and the terms that a fit
+// to several loads adds, carry over to other loads, layouts and number formats, but not to another model. A correction
+// does not improve the predictions for another GPU or engine (accuracy/errors.md). It is applied there anyway, so that
+// no setup wins a comparison just because it was not measured.
 type Correction struct {
 	Card *fit.Card
-	File string // its name, without the folder
+	File string // the card's file name, without the folder
 	For  string // what was measured, such as "llama-3.1-8b on h100-sxm under vllm"
 
+	// Applies is set if the deployment's model has the same shape as the measured model.
 	Applies bool
 	Carried bool // it was measured with another layout, number format, way of drafting or use of CUDA graphs
 	Assumed bool // it applies, but was measured on another GPU or engine
@@ -100,7 +101,8 @@ type Correction struct {
 // Measured reports whether the deployment has the measured model, GPU, engine, layout and number formats.
 func (c *Correction) Measured() bool { return c != nil && c.Applies && !c.Carried && !c.Assumed }
 
-// Terms returns what multiplies the lightest pass, further decode work and prefill, besides the factor.
+// Terms returns the multipliers for the lightest pass, for further decode work and for prefill. They apply in addition
+// to the correction's factor.
 func (c *Correction) Terms() [3]float64 {
 	if c == nil || !c.Applies {
 		return terms.None
@@ -123,7 +125,7 @@ func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correctio
 	fitSettings, fitDeployment := *card.Settings, *card.Deployment
 	correction := &Correction{Card: card, File: filepath.Base(s.Path)}
 
-	// A file that described the measured GPU or model may have moved. Then the run's file of the same name stands in.
+	// A file that described the measured GPU or model may have moved. Then use the run's file of the same name.
 	if _, err := l.GPU(fitSettings.GPU); err != nil && modelname.SameFile(fitSettings.GPU, s.GPU) {
 		fitSettings.GPU = s.GPU
 	}
@@ -142,8 +144,9 @@ func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correctio
 		return correction
 	}
 
+	// Several checkpoints share a catalogue entry, so show the name that the fit was given.
 	name := measured.Model.Name
-	if alias, err := arch.Find(fitSettings.ModelName); err == nil && alias.Name == name { // several checkpoints share a catalogue entry
+	if alias, err := arch.Find(fitSettings.ModelName); err == nil && alias.Name == name {
 		name = filepath.Base(fitSettings.ModelName)
 	}
 	correction.For = fmt.Sprintf("%s on %s under %s", name, measuredGPU.Name, enginePreset(fitSettings, fitDeployment))
@@ -173,7 +176,7 @@ func enginePreset(s latency.Settings, d latency.Deployment) string {
 	return s.Engine
 }
 
-// MeasuresDecodes reports whether the evidence included the time of output tokens.
+// MeasuresDecodes reports whether the fitted measurements included the time of output tokens.
 func (c *Correction) MeasuresDecodes() bool {
 	r := c.Card.Requests
 	return r == nil ||
@@ -219,7 +222,6 @@ func (l *Loader) newCorrected(s latency.Settings, d latency.Deployment) (latency
 	return correctedModel{m, correction}, err
 }
 
-// correctedModel is a roofline with the correction of a file.
 type correctedModel struct {
 	*terms.Model
 	correction *Correction

@@ -18,7 +18,7 @@ import (
 type serverDefaults struct {
 	backend, ruleSet   string
 	blockSize          int
-	utilization        float64 // 0: see staticFraction
+	utilization        float64 // if 0, staticFraction computes it
 	memoryRule         capacity.Rule
 	cacheScheme        capacity.Scheme
 	tiers              []gpuTier
@@ -49,7 +49,7 @@ var serverVersions = []serverDefaults{
 // vllmUtilization is vLLM's default gpu_memory_utilization without the extensible KV cache.
 const vllmUtilization = 0.92
 
-// oldVLLMUtilization is that default in the versions for which the presets of old vLLM stand.
+// oldVLLMUtilization is the default gpu_memory_utilization under the presets vllm-0.8 and vllm-0.12.
 const oldVLLMUtilization = 0.9
 
 var vllmTiers = []gpuTier{
@@ -64,6 +64,8 @@ var vllmTiers = []gpuTier{
 
 var vllmTiersWithGB10 = append([]gpuTier{{name: "gb10", maxTokens: 2048, maxSeqs: 256}}, vllmTiers...)
 
+// sglangTiers returns SGLang's tiers. The arguments differ between versions: they are the largest decode graphs on
+// fewer than four GPUs, with at least 20 and 35 GiB each.
 func sglangTiers(graphsFrom20, graphsFrom35 int) []gpuTier {
 	return []gpuTier{
 		{"", 160, 16384, 2048, [2]int{512, 512}},
@@ -74,7 +76,8 @@ func sglangTiers(graphsFrom20, graphsFrom35 int) []gpuTier {
 	}
 }
 
-// findServerDefaults returns the version that a deployment names, or else the backend's newest.
+// findServerDefaults returns the defaults of the deployment's rule set, or the backend's newest if it names none. It
+// returns nil if serverVersions has no such row.
 func findServerDefaults(d latency.Deployment) *serverDefaults {
 	for i := range serverVersions {
 		if defaults := &serverVersions[i]; defaults.backend == d.Backend &&
@@ -103,7 +106,7 @@ type Choice struct {
 	// Speculative is set if the server lowers its default MaxSeqs for speculative decoding.
 	Speculative bool
 	// RankGraphs is the size of the decode graphs for which SGLang's default Utilization leaves room on
-	// all data-parallel ranks, or 0. With many ranks, they take most of the memory.
+	// all data-parallel ranks, or 0. With many ranks, the graphs take most of the memory.
 	RankGraphs int
 }
 
@@ -178,9 +181,9 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	return choice, nil
 }
 
-// maxDecodeGraph returns the requests in SGLang's largest decode graph. Version 1.0 sizes it by an explicit
-// max_running_requests, which is seqs for each rank. Reprise follows that where it frees much memory:
-// for smaller graphs under attention data parallelism.
+// maxDecodeGraph returns the number of requests in SGLang's largest decode graph. seqs is the explicit
+// max_running_requests per rank, or 0. SGLang 1.0 sizes the graph by that limit. Reprise does so only where it frees
+// much memory: if the graph shrinks under attention data parallelism.
 func (sd *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) int {
 	graph := tier.maxGraphSeqs[0]
 	if l.StageGPUs() >= 4 {
@@ -192,9 +195,9 @@ func (sd *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) 
 	return graph
 }
 
-// staticFraction is SGLang's default mem_fraction_static: the memory less a reserve for
-// activations, collectives and decode graphs, in MiB (handle_mem_fraction_static). SGLang's own has no
-// floor, and is negative with 32 ranks of 80 GiB.
+// staticFraction is SGLang's default mem_fraction_static: the fraction of the memory that remains after a reserve for
+// activations, collectives and decode graphs (handle_mem_fraction_static). The result is at least 0.1. SGLang's formula
+// has no floor, and is negative with 32 ranks of 80 GiB.
 func staticFraction(gpu *hardware.GPU, d *work.Deployment, graphSeqs, chunkTokens int) float64 {
 	l := d.Layout
 	reserveMiB := 512 + max(chunkTokens, 2048)*3/2 + 128*l.GPUs() + 2*graphSeqs

@@ -21,18 +21,15 @@ const gpusPerNode = 8
 // autoExchange is the value of all2all_backend for a server without the flag.
 const autoExchange = "auto"
 
-// validateExchange validates the settings of the all-to-all on their own.
+// validateExchange checks the all-to-all settings as far as that needs no model or GPU.
 func validateExchange(s latency.Settings, problems *setting.Problems) {
 	names := []string{autoExchange}
 	for x := range work.Exchanges {
 		names = append(names, x.String())
 	}
 	if s.AllToAll != "" && !slices.Contains(names, s.AllToAll) {
-		problems.Add(invalid.Setting(
-			"all2all_backend",
-			s.AllToAll,
-			usererr.Unknown(usererr.This, "method", s.AllToAll, names),
-		))
+		problems.Add(invalid.Setting("all2all_backend", s.AllToAll,
+			usererr.Unknown(usererr.This, "method", s.AllToAll, names)))
 	}
 
 	if s.TwoBatches && s.AllToAll != "" && !strings.HasPrefix(s.AllToAll, "deepep") {
@@ -84,7 +81,7 @@ func chooseExchange(w *work.Deployment, s latency.Settings, d latency.Deployment
 		w.Exchange = work.DeepEP
 	case w.Layout.DP > 1:
 		// The engines' guides to expert parallelism use DeepEP beyond one node, where gathering all tokens is ruinous.
-		// Before Hopper it works only within a node, as its README says.
+		// Before Hopper DeepEP works only within a node, as its README says.
 		beforeHopper := slices.Contains([]string{"volta", "turing", "ampere", "ada"}, gpu.Generation)
 		w.Exchange = defaultExchange(w, d, gpu)
 		if w.Exchange == work.Gather &&
@@ -108,10 +105,8 @@ func defaultExchange(w *work.Deployment, d latency.Deployment, gpu *hardware.GPU
 	case d.Backend == "trtllm" && nvlink:
 		return work.DeepEP
 	case defaults != nil && defaults.prefersOneSided && fitsDomain && gpu.Generation == "blackwell" &&
-		slices.Contains(
-			[]precision.Format{precision.BF16, precision.NVFP4, precision.FP8Block},
-			w.Weights[arch.Experts],
-		):
+		slices.Contains([]precision.Format{precision.BF16, precision.NVFP4, precision.FP8Block},
+			w.Weights[arch.Experts]):
 		return work.OneSided
 	}
 	return work.Gather

@@ -22,7 +22,7 @@ import (
 // placeExperts applies the routing and placement settings, if any, to d. hostLink is the
 // GPU-to-host bandwidth in bytes/s.
 func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64) error {
-	// The key ids alone needs no placement.
+	// If ids is the only key that is set, no placement is needed.
 	if experts == nil || *experts == (latency.Experts{IDs: experts.IDs}) {
 		return nil
 	}
@@ -35,38 +35,24 @@ func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64
 	}
 
 	var problems setting.Problems
-	problems.Check(
-		experts.InHost <= mixture.Experts,
-		"experts.in_host",
-		experts.InHost,
-		fmt.Sprintf("at most the %d experts of a layer", mixture.Experts),
-	)
-	problems.Check(
-		experts.Redundant <= mixture.Experts*(ranks-1),
-		"experts.redundant",
-		experts.Redundant,
-		fmt.Sprintf("at most %d with expert_parallel_size %d", mixture.Experts*(ranks-1), ranks),
-	)
+	problems.Check(experts.InHost <= mixture.Experts, "experts.in_host", experts.InHost,
+		fmt.Sprintf("at most the %d experts of a layer", mixture.Experts))
+	problems.Check(experts.Redundant <= mixture.Experts*(ranks-1), "experts.redundant", experts.Redundant,
+		fmt.Sprintf("at most %d with expert_parallel_size %d", mixture.Experts*(ranks-1), ranks))
 	if err := problems.Err(); err != nil {
 		return err
 	}
 
-	// Tokens follow the first profile. The second ranks the experts for placement, and defaults to the first.
-	routing, err := readRoutingProfile(
-		mixture,
-		experts.Profile,
-		cmp.Or(experts.Recorded(), mixture.Curve(d.Routing)),
-	)
+	// The routing profile says which experts tokens select. The usage profile ranks the experts for placement, and
+	// defaults to the routing profile.
+	routing, err := readRoutingProfile(mixture, experts.Profile, cmp.Or(experts.Recorded(), mixture.Curve(d.Routing)))
 	if err != nil {
 		return settingError("experts.profile", experts.Profile, invalid.InFile(experts.Profile, err))
 	}
 	usage, err := readRoutingProfile(mixture, experts.PlacementProfile, routing)
 	if err != nil {
-		return settingError(
-			"experts.placement_profile",
-			experts.PlacementProfile,
-			invalid.InFile(experts.PlacementProfile, err),
-		)
+		return settingError("experts.placement_profile", experts.PlacementProfile,
+			invalid.InFile(experts.PlacementProfile, err))
 	}
 
 	var file struct {
@@ -84,9 +70,7 @@ func placeExperts(d *work.Deployment, experts *latency.Experts, hostLink float64
 		return settingError("experts.placement", experts.Placement, invalid.InFile(experts.Placement, err))
 	}
 
-	d.Placement.About, d.Placement.Host =
-		describeExperts(experts, d.Routing),
-		cmp.Or(experts.HostGBps*1e9, hostLink)
+	d.Placement.About, d.Placement.Host = describeExperts(experts, d.Routing), cmp.Or(experts.HostGBps*1e9, hostLink)
 	if d.Placement.Host == 0 &&
 		slices.ContainsFunc(file.Layers, func(l work.LayerPlacement) bool { return len(l.Host) > 0 }) {
 		unknownLink := usererr.New(

@@ -48,7 +48,7 @@ func applyCurrentSGLang(s latency.Settings, d latency.Deployment, setup *rooflin
 	}
 
 	// Triton's kernel has tuned down projections with TMA on Hopper, and sums the experts in CUDA
-	// (triton_utils/fused_moe.py). It is taken to reach the speed of its table.
+	// (triton_utils/fused_moe.py). It is assumed to be at least as fast as its benchmark table.
 	if setup.GPU.Generation == "hopper" && setup.Deployment.Weights[arch.Experts] == precision.FP8Block {
 		factors[roofline.Experts] = min(factors[roofline.Experts], 1)
 		factors[roofline.ExpertSorting] = min(factors[roofline.ExpertSorting], 1)
@@ -80,10 +80,10 @@ func promptGraphTokens(s latency.Settings, d latency.Deployment, setup *roofline
 // latentGraphTokens is SGLang's largest graph for prompts under latent attention (arg_groups/memory_hook.py).
 const latentGraphTokens = 8192
 
-// capturesLayout reports whether SGLang 1.0 captures prompts on these GPUs (default_prefill_backend,
-// arg_groups/cuda_graph_hook.py, _handle_a2a_moe). Attention ranks replay a graph only all together, and
-// one that decodes can join only without an all-to-all, drafts and states (_local_prefill_cuda_graph_vote).
-// Reprise assumes that some rank always decodes.
+// capturesLayout reports whether SGLang 1.0 runs prompts in CUDA graphs with these GPUs and this layout
+// (default_prefill_backend, arg_groups/cuda_graph_hook.py, _handle_a2a_moe). Attention ranks replay a graph only if all
+// of them can. A decoding rank can do so only without an all-to-all, drafts and linear-attention states
+// (_local_prefill_cuda_graph_vote). Reprise assumes that some rank always decodes.
 func capturesLayout(s *roofline.Setup) bool {
 	w := s.Deployment
 	if s.Scope().Vendor != calibration.NVIDIA ||
@@ -99,15 +99,15 @@ func capturesLayout(s *roofline.Setup) bool {
 	return w.Layout.DP <= 1 || decodesJoin
 }
 
-// capturedWithImages holds the beginnings of the types of multimodal models whose prompts SGLang 1.0
+// capturedWithImages holds the type prefixes of the multimodal models whose prompts SGLang 1.0
 // captures (multimodal_breakable_cuda_graph_supported_model_archs), or whose images it turns off.
 var capturedWithImages = []string{
 	"bailing", "cohere2", "gemma3", "gemma4", "glm5_next", "inkling", "interns2",
 	"kimi", "llama4", "minimax_m3", "muse", "qwen3_5", "qwen3_vl", "qwen4",
 }
 
-// capturesModel reports whether SGLang 1.0 captures a model's prompts (arg_groups/cuda_graph_hook.py).
-// Kimi K2 has the class of DeepSeek-V3, and its successors have their own.
+// capturesModel reports whether SGLang 1.0 runs a model's prompts in CUDA graphs (arg_groups/cuda_graph_hook.py). Kimi
+// K2 uses the model class of DeepSeek-V3, whereas its successors have classes of their own.
 func capturesModel(s *roofline.Setup) bool {
 	m := s.Deployment.Model
 	deltaAttention := m.Type == "kimi_linear" || m.Type == "kimi_k31"

@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// Loader reads each GPU and language model once, so that all that is derived from a name agrees, and
-// a pipe can stand for a file. The functions of this package that share a name with its methods read
-// them anew, as a nil Loader does. The zero value is ready for use by any number of goroutines.
+// Loader reads each GPU and language model once, so that everything derived from a name is consistent, and a pipe can
+// be given instead of a file. A nil Loader reads the files again on every call, as do the package's functions with the
+// same names as the methods. The zero value is ready for concurrent use.
 type Loader struct {
 	// FactorOnly sets the terms of corrections to 1. It must not change after the first use.
 	FactorOnly bool
@@ -41,15 +41,12 @@ func (l *Loader) Model(name string) (*arch.Model, error) {
 func loadOnce[T any](loaded *sync.Map, name string, load func(string) (T, error)) (T, error) {
 	result, ok := loaded.Load(name)
 	if !ok {
-		result, _ = loaded.LoadOrStore(
-			name,
-			sync.OnceValues(func() (T, error) { return load(name) }),
-		)
+		result, _ = loaded.LoadOrStore(name, sync.OnceValues(func() (T, error) { return load(name) }))
 	}
 	return result.(func() (T, error))()
 }
 
-// NewFor is [latency.NewFor].
+// NewFor is [latency.NewFor] on the loaded GPU and model.
 func (l *Loader) NewFor(s latency.Settings, d latency.Deployment) (latency.Model, error) {
 	var build func(latency.Settings, latency.Deployment) (latency.Model, error)
 	switch s.Model {
@@ -86,21 +83,21 @@ func Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
 	return uncachedLoader.Setup(s, d)
 }
 
-// Choose fills the zero fields of set as the deployment's server does on the GPU. They
-// stay zero if its defaults do not depend on the GPU.
+// Choose completes the explicit settings with the defaults of the deployment's server on the GPU. Zero fields stay zero
+// if the server's defaults do not depend on the GPU.
 func Choose(s latency.Settings, d latency.Deployment, explicit capacity.Settings) (Choice, error) {
 	return uncachedLoader.Choose(s, d, explicit)
 }
 
-// Memory returns the memory breakdown and KV block count of a rank. It uses the same latency
-// settings as [Setup] and the engine limits in memory. The backend determines memory.Rule and memory.Scheme.
-// If the model does not fit, the cause of the error is a [*capacity.Shortage].
+// Memory returns the memory breakdown and KV block count of a rank. It uses the same latency settings as [Setup]. The
+// last argument gives the engine's limits, but the backend determines its Rule and Scheme. If the model does not fit,
+// the cause of the error is a [*capacity.Shortage].
 func Memory(s latency.Settings, d latency.Deployment, memory capacity.Settings) (capacity.Breakdown, error) {
 	return uncachedLoader.Memory(s, d, memory)
 }
 
-// AssumesDeepEP reports whether the settings leave the method open, and Reprise takes DeepEP although
-// the server needs a flag for it.
+// AssumesDeepEP reports whether the settings name no all-to-all method and Reprise chooses DeepEP, which the real
+// server uses only with a flag.
 func AssumesDeepEP(s latency.Settings, d latency.Deployment) bool {
 	return uncachedLoader.AssumesDeepEP(s, d)
 }

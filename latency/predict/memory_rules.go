@@ -10,8 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// The minor versions of vLLM from which its reserves change. The first two are fitted to start-up logs: the
-// estimate of the graphs is on by default from 0.21, but most logs up to 0.28 show none.
+// These are the minor versions of vLLM in which its memory reserves change. fusesSince and countsGraphsSince are fitted
+// to start-up logs: vLLM estimates the memory of CUDA graphs by default from 0.21, but most logs up to 0.28 show no
+// estimate.
 const (
 	fusesSince           = 17
 	countsGraphsSince    = 29

@@ -52,7 +52,8 @@ func ModelAs(name, family string) (*arch.Model, error) {
 }
 
 // lookUpModel finds a model by its name. The built-in catalogue's names and published ids mean the same on every
-// machine, unless the user has added such a repository. Any other id is looked for in the cache first.
+// machine, unless the user has added a repository with that id. For any other id, the Hugging Face cache takes
+// precedence over the built-in catalogue.
 func lookUpModel(name string) (*arch.Model, error) {
 	if id, revision := hub.CutRevision(name); revision != "" {
 		files := hub.Cached(name)
@@ -93,7 +94,8 @@ func lookUpModel(name string) (*arch.Model, error) {
 		return m, err
 	}
 
-	// A name that is no Hugging Face id may be a local copy of an added repository, if exactly one has that base name.
+	// A name that is not a Hugging Face id may be a local copy of an added repository, if exactly one has that base
+	// name.
 	isCopy := func(m *arch.Model) bool {
 		return !hub.IsID(name) &&
 			checkpoint.ID(m) != "" &&
@@ -127,7 +129,7 @@ func readConfig(path, family string) (*arch.Model, error) {
 	}
 
 	m, err := arch.ReadConfigAs(path, title, strings.ToLower(family), bytes.NewReader(text))
-	if info, _ := input.Stat(path); err == nil && info != nil && !info.Mode().IsRegular() { // the name of a pipe says nothing
+	if info, _ := input.Stat(path); err == nil && info != nil && !info.Mode().IsRegular() { // a pipe has no useful name
 		m.Name = m.Type
 	}
 	if err != nil {
@@ -138,7 +140,7 @@ func readConfig(path, family string) (*arch.Model, error) {
 	files := hub.Folder(dir)
 	err = checkpoint.Quantize(m, dir, files)
 
-	// The weight files in the folder need not belong to a config of another name.
+	// Measure the folder's weight files only for config.json, since they need not belong to a config of another name.
 	if err == nil && filepath.Base(path) == "config.json" {
 		checkpoint.Measure(m, text, files)
 	}
@@ -167,9 +169,9 @@ func AddedModels(path string) ([]*arch.Model, error) {
 	return arch.ReadCatalogue(path, text)
 }
 
-// AddModel appends a model to a catalogue file. It rejects a name that is taken. A file with
-// another header, from an older version or a spreadsheet, is rewritten and kept as path.bak. So is one
-// in which a repeated download changes the size of a checkpoint.
+// AddModel appends a model to a catalogue file. It rejects a name that is taken. The whole file is rewritten, and the
+// old one kept as path.bak, in two cases: if it has another header, from an older version or a spreadsheet, and if a
+// repeated download changes the size of a checkpoint.
 func AddModel(path string, m *arch.Model) error {
 	added, err := AddedModels(path)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // newPassTable builds a model from measured passes. Outside their range it falls back to the roofline,
-// if one is configured.
+// if the settings name a GPU and a model, and latency.outside is neither clamp nor error.
 func (l *Loader) newPassTable(s latency.Settings, d latency.Deployment) (latency.Model, error) {
 	f, err := input.Open(s.Path)
 	if err != nil {

@@ -65,8 +65,8 @@ func sglangPageSize(m *arch.Model, gpu *hardware.GPU) int {
 }
 
 // visionMemoryFactor returns the factor on SGLang's default memory fraction that leaves room for images
-// (adjust_mem_fraction_for_vlm). SGLang does not find the depth in Qwen's and GLM's configs, and turns images
-// off for Gemma 3 and Llama 4.
+// (adjust_mem_fraction_for_vlm). SGLang does not find the encoder's layer count in Qwen's and GLM's configs, and turns
+// images off for Gemma 3 and Llama 4.
 func visionMemoryFactor(m *arch.Model) float64 {
 	const usualLayers, usualHidden = 24, 1024
 	v := m.Vision
@@ -84,12 +84,8 @@ func visionMemoryFactor(m *arch.Model) float64 {
 // attentionBlockSize adapts vLLM's default block size to the attention backend that it selects
 // (vLLM 0.32 and 0.35: _get_backend_priorities of each platform, get_preferred_block_size).
 func attentionBlockSize(blockSize int, d *work.Deployment, gpu *hardware.GPU) int {
-	mla := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool {
-		return l.Attention.Latent != nil
-	})
-	sparse := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool {
-		return l.Attention.Index != nil
-	})
+	mla := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Latent != nil })
+	sparse := slices.ContainsFunc(d.Model.Layers, func(l arch.Layer) bool { return l.Attention.Index != nil })
 	switch rocm := strings.HasPrefix(gpu.Generation, "cdna"); {
 	case rocm && d.Model.Type == "gpt_oss": // attention sinks need AITER's unified attention
 		return 64

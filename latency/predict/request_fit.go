@@ -15,9 +15,8 @@ var sharedKnobs = []struct {
 	maxRatio float64 // maximum ratio, up or down
 	groups   []roofline.Group
 }{
-	{"arithmetic", 2.5,
-		[]roofline.Group{roofline.Compute, roofline.Experts, roofline.ExpertSorting,
-			roofline.Activations, roofline.MessageBytes}},
+	{"arithmetic", 2.5, []roofline.Group{
+		roofline.Compute, roofline.Experts, roofline.ExpertSorting, roofline.Activations, roofline.MessageBytes}},
 	{"prompt-attention", 2.5, []roofline.Group{roofline.Context, roofline.LatentContext}},
 	{"expert-reads", 2, []roofline.Group{roofline.ExpertReads}},
 	{"launches", 6, []roofline.Group{roofline.Eager, roofline.Launches}},

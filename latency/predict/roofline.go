@@ -35,7 +35,7 @@ func (l *Loader) newRoofline(s latency.Settings, d latency.Deployment) (latency.
 	return roofline.New(setup)
 }
 
-// validateHardware validates the hardwareKeys.
+// validateHardware requires a GPU and a model, and validates the other hardwareKeys.
 func validateHardware(s latency.Settings, problems *setting.Problems) {
 	if s.GPU == "" {
 		problems.Add(invalid.Setting("gpu", notSet, missingGPU()))
@@ -53,20 +53,12 @@ func validateOptions(s latency.Settings, problems *setting.Problems) {
 
 	_, known := routingsByName[s.Routing]
 	problems.Check(known, "routing", s.Routing, "recorded, random or uniform")
-	problems.Check(
-		slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration),
-		"calibration",
-		s.Calibration,
-		"auto, engine or off",
-	)
+	problems.Check(slices.Contains([]string{"", "auto", "engine", "off"}, s.Calibration),
+		"calibration", s.Calibration, "auto, engine or off")
 	problems.Check(slices.Contains([]string{"", "trtllm", mxfp8Backend, "cutlass", "triton", "marlin"}, s.MoEBackend),
 		"moe_backend", s.MoEBackend, "trtllm, trtllm_mxfp8, cutlass, triton or marlin")
-	problems.Check(
-		slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend),
-		"linear_backend",
-		s.LinearBackend,
-		"marlin or awq",
-	)
+	problems.Check(slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend),
+		"linear_backend", s.LinearBackend, "marlin or awq")
 
 	if n := s.GraphTokens; n != nil {
 		problems.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "from 0 to 1,048,576 tokens")

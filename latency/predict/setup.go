@@ -44,9 +44,8 @@ func GPU(name string) (hardware.GPU, error) {
 			Remedy("For an example, run: reprise catalog gpus h100-sxm --csv")
 	}
 	if known := hardware.Generations(); !slices.Contains(known, gpus[0].Generation) {
-		return hardware.GPU{}, usererr.Invalid(
-			"the column generation", gpus[0].Generation, usererr.Or(known)).At(name).
-			Remedy("Name the generation whose kernels the GPU runs.")
+		return hardware.GPU{}, usererr.Invalid("the column generation", gpus[0].Generation, usererr.Or(known)).
+			At(name).Remedy("Name the generation whose kernels the GPU runs.")
 	}
 	return gpus[0], nil
 }
@@ -100,7 +99,8 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	return built, placeExperts(built, s.Experts, gpu.Host)
 }
 
-// validateCheckpointSize rejects a size of the checkpoint that the model cannot have, such as one in GB.
+// validateCheckpointSize rejects a checkpoint size that is impossible for the model, such as one given in GB instead of
+// bytes.
 func validateCheckpointSize(m *arch.Model, s latency.Settings) error {
 	size := cmp.Or(s.CheckpointBytes, m.CheckpointBytes)
 	if size == 0 {
@@ -145,7 +145,6 @@ func withServerFlags(m *arch.Model, s latency.Settings) *arch.Model {
 	return &changed
 }
 
-// resolveHardware resolves the GPU and the deployment.
 func (l *Loader) resolveHardware(s latency.Settings, d latency.Deployment) (hardware.GPU, *work.Deployment, error) {
 	gpu, err := l.GPU(s.GPU)
 	if err != nil {
@@ -235,8 +234,8 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 	return setup, nil
 }
 
-// frontEndFor returns the front end with its time per prompt token, or nil if that is 0. A time per request
-// that the user sets includes tokenizing.
+// frontEndFor returns the front end, or nil if its time per prompt token is 0. If the user sets request_us without
+// prompt_token_us, the time per request includes tokenizing.
 func frontEndFor(s latency.Settings, setup *roofline.Setup) *latency.Front {
 	f := roofline.Tokenizing(&setup.Engine, &setup.GPU)
 	f.Ms = setup.FrontMs

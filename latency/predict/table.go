@@ -22,7 +22,6 @@ func init() {
 	})
 }
 
-// validateTable validates the settings of the table model.
 func validateTable(s latency.Settings, problems *setting.Problems) {
 	if s.Path == "" {
 		missing := usererr.Needs("the latency model table",
@@ -37,18 +36,11 @@ func validateTable(s latency.Settings, problems *setting.Problems) {
 		problems.Add(invalid.Setting("gpu", s.GPU, missingModel().Remedy("Or remove %s.", gpuSetting)))
 	}
 
-	problems.Check(
-		slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside),
-		"outside",
-		s.Outside,
-		"analytic, clamp or error",
-	)
+	problems.Check(slices.Contains([]string{"", "analytic", "clamp", "error"}, s.Outside),
+		"outside", s.Outside, "analytic, clamp or error")
 	if s.Outside == "analytic" && !Hardware(s) {
-		problems.Add(invalid.Setting(
-			"outside",
-			s.Outside,
-			needsHardware(usererr.Words("the value analytic of %s", usererr.This)),
-		))
+		problems.Add(invalid.Setting("outside", s.Outside,
+			needsHardware(usererr.Words("the value analytic of %s", usererr.This))))
 	}
 	validateOptions(s, problems)
 }

@@ -20,7 +20,7 @@ import (
 // DescriptionFile is the file in a folder of operator tables that says for what they were measured.
 const DescriptionFile = "deployment.json"
 
-// tableDeployment is the content of a [DescriptionFile]. The tables hold for any value of a missing field.
+// tableDeployment is the content of a [DescriptionFile]. A missing field matches any run.
 type tableDeployment struct {
 	GPU     string `json:"gpu"`
 	Model   string `json:"model_name"`
@@ -90,8 +90,7 @@ func (d *tableDeployment) compareWith(s *roofline.Setup) []fieldComparison {
 	return []fieldComparison{
 		{"gpu", d.GPU, s.GPU.Name, gpu.Name == s.GPU.Name || strings.EqualFold(d.GPU, s.GPU.Name)},
 		{"model_name", d.Model, w.Model.Name,
-			(model != nil && model.Name == w.Model.Name) ||
-				strings.EqualFold(d.Model, w.Model.Name)},
+			(model != nil && model.Name == w.Model.Name) || strings.EqualFold(d.Model, w.Model.Name)},
 		{"tensor_parallel_size", strconv.Itoa(d.TP), strconv.Itoa(w.Layout.TP), d.TP == w.Layout.TP},
 		{"expert_parallel_size", strconv.Itoa(d.EP), strconv.Itoa(w.Layout.ExpertEP), d.EP == w.Layout.ExpertEP},
 		{"weights", d.Weights, w.Weights.String(), weights == w.Weights},

@@ -25,11 +25,9 @@ func addAttentionKernel(ops *Operators, r *table.Row) {
 	}
 
 	key := kernelKey{cacheFormat: format.Name, headDim: r.Int("head_dim"), window: r.OptionalInt("window_size")}
-	size, length := Size{
-		r.Number("batch_size"),
-		r.Number("num_heads"),
-		r.Number("num_key_value_heads"),
-	}, r.Number("isl")
+	size, length :=
+		Size{r.Number("batch_size"), r.Number("num_heads"), r.Number("num_key_value_heads")},
+		r.Number("isl")
 	if size[2] == 0 {
 		size[2] = size[1]
 	}
@@ -88,10 +86,7 @@ func (ops *Operators) kernelAttentionMs(s *work.Sums) (ms float64, origin latenc
 func (ops *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenance, ok bool) {
 	s := &o.Shape
 	if chunks := ops.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, true}]; s.Before > 0 {
-		us, origin, ok = chunks.At(
-			Size{s.New, s.Seqs * float64(s.Heads), s.Seqs * float64(s.KVHeads)},
-			s.Before,
-		)
+		us, origin, ok = chunks.At(Size{s.New, s.Seqs * float64(s.Heads), s.Seqs * float64(s.KVHeads)}, s.Before)
 		if ok {
 			return us, origin, true
 		}
@@ -99,10 +94,7 @@ func (ops *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenanc
 
 	sites := ops.attentionKernels[kernelKey{o.Class, o.Format.Name, s.HeadDim, s.Window, false}]
 	length := o.Shape.New + o.Shape.Before
-	us, origin, ok = sites.At(
-		Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)},
-		length,
-	)
+	us, origin, ok = sites.At(Size{o.Shape.Seqs, float64(o.Shape.Heads), float64(o.Shape.KVHeads)}, length)
 	if ok && o.Class == work.ContextAttention && o.Shape.Before > 0 {
 		promptShape := o.Shape
 		promptShape.New, promptShape.Before = length, 0

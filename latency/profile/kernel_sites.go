@@ -60,7 +60,7 @@ func isTileAligned(s Size) bool {
 }
 
 // NewPrompts returns an empty set of prefill attention measurements for a cache format, head size
-// and window (0: none). Sizes are (prompts, heads, KV heads), and curves run over prompt length.
+// and window (0 for full attention). Sizes are (prompts, heads, KV heads), and curves run over prompt length.
 //
 // The kernel parallelises over prompts × heads, so shapes with the same product have similar
 // occupancy and count as neighbours.
@@ -108,7 +108,7 @@ func attentionShape(c work.Class, s Size, length float64, headDim, window int) w
 	return shape
 }
 
-// speedOfLightUs returns the speed-of-light time of an operator in µs.
+// speedOfLightUs returns an operator's time at the GPU's peak compute or peak bandwidth, whichever is longer.
 func speedOfLightUs(o *work.Op, g *hardware.GPU) float64 {
 	compute, memory := kernel.Limits(o, g)
 	return float64(max(compute, memory) * 1e3)

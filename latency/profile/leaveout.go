@@ -66,8 +66,7 @@ func (s *Sites) leaveOutPoints(visit func(measured, predicted float64)) {
 	for i := range s.sites {
 		n := &s.sites[i].curve.root
 		for j := 1; j < len(n.axisValues)-1; j++ {
-			visit(n.children[j].time, s.fillGap(
-				i, n.axisValues[j-1], n.axisValues[j], n.axisValues[j+1]))
+			visit(n.children[j].time, s.fillGap(i, n.axisValues[j-1], n.axisValues[j], n.axisValues[j+1]))
 		}
 	}
 }

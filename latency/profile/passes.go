@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// Passes prices passes from whole-pass measurements. Decode passes are indexed by batch size and
-// tokens read, prefill passes by new tokens and context. A mixed pass costs a prefill of all its
-// new tokens plus the KV reads of its decodes:
+// Passes predicts times from whole-pass measurements. Decode passes are indexed by batch size and tokens read, prefill
+// passes by new tokens and context. A mixed pass costs a prefill of all its new tokens plus the KV reads of its
+// decodes:
 //
 //	mixed = prefill(all new tokens) + decode(B, KV) − decode(B, min KV)
 //
@@ -25,7 +25,7 @@ type Passes struct {
 
 // PassOptions set how a table of passes handles unmeasured shapes.
 type PassOptions struct {
-	Else   latency.Model // prices passes outside the measured range; nil: clamp
+	Else   latency.Model // predicts passes outside the measured range; if nil, they are clamped
 	Strict bool          // return an error for such passes
 }
 
@@ -71,7 +71,7 @@ func ReadPasses(file string, r io.Reader, o PassOptions) (*Passes, error) {
 	return passes, nil
 }
 
-// Name returns, for example, "table passes.csv (40 passes of decodes, 12 of prompts)".
+// Name returns, for example, "table passes.csv (40 forward passes of decodes, 12 of prompts)".
 func (p *Passes) Name() string {
 	return fmt.Sprintf("table %s (%d forward passes of decodes, %d of prompts)",
 		p.name, p.decode.Len(), p.prefill.Len())
@@ -129,17 +129,11 @@ func (p *Passes) lookup(pass *latency.Pass) (float64, latency.Provenance) {
 		ms, origin, _ := p.decode.At([]float64{decodes, kv})
 		return ms, origin
 	case decodes == 0:
-		ms, origin, _ := p.prefill.At([]float64{
-			float64(pass.PrefillNew),
-			float64(pass.PrefillBefore),
-		})
+		ms, origin, _ := p.prefill.At([]float64{float64(pass.PrefillNew), float64(pass.PrefillBefore)})
 		return ms, origin
 	}
 
-	prefillMs, fromPrefill, _ := p.prefill.At([]float64{
-		float64(pass.PrefillNew) + decodes,
-		float64(pass.PrefillBefore),
-	})
+	prefillMs, fromPrefill, _ := p.prefill.At([]float64{float64(pass.PrefillNew) + decodes, float64(pass.PrefillBefore)})
 	decodeMs, fromDecode, _ := p.decode.At([]float64{decodes, kv})
 	minContextMs, _, _ := p.decode.At([]float64{decodes, 0}) // clamps to the smallest measured context
 	return prefillMs + max(0, decodeMs-minContextMs), max(fromPrefill, fromDecode)

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// tableFormat is a table format, recognised by its columns.
+// tableFormat is a kind of operator table, recognised by its columns.
 type tableFormat struct {
 	columns []string
 	addRow  func(ops *Operators, r *table.Row)
@@ -205,18 +205,12 @@ func addSkew(ops *Operators, r *table.Row) {
 	}
 	skew := (mixedUs - meanUs) / (maxUs - meanUs)
 	ops.skewTable.Add(
-		[]float64{
-			r.Number("pc"),
-			r.Number("kp"),
-			r.Number("n"),
-			r.Number("kv_mean") / maxContext,
-			maxContext,
-		},
-		max(0, min(1, skew)),
-	)
+		[]float64{r.Number("pc"), r.Number("kp"), r.Number("n"), r.Number("kv_mean") / maxContext, maxContext},
+		max(0, min(1, skew)))
 }
 
-// attentionPeakUs returns the per-layer speed-of-light time of prefill plus decode attention.
+// attentionPeakUs returns the speed-of-light time of prefill plus decode attention, summed over one layer of each layer
+// group. point has the axes of attentionTable.
 func (ops *Operators) attentionPeakUs(point []float64) float64 {
 	s := work.Sums{
 		PrefillNew: point[0], PrefillBefore: point[1], DecodeSeqs: point[2],
@@ -239,20 +233,14 @@ func addExperts(ops *Operators, r *table.Row) {
 	if ops.expertTable == nil {
 		ops.expertTable = NewTable(Linear, Linear)
 		ops.expertTable.Light = func(point []float64) float64 {
-			o := ops.deployment.ExpertLayer(
-				point[0]*float64(ops.deployment.Model.Routed().TopK),
-				point[1],
-			)
+			o := ops.deployment.ExpertLayer(point[0]*float64(ops.deployment.Model.Routed().TopK), point[1])
 			return speedOfLightUs(&o, ops.gpu)
 		}
 	}
 
 	if ops.deployment.Model.Routed() == nil {
-		r.Fail(
-			"activated_experts",
-			r.Text("activated_experts"),
-			"absent, since "+ops.deployment.Model.Name+" has no experts",
-		)
+		r.Fail("activated_experts", r.Text("activated_experts"),
+			"absent, since "+ops.deployment.Model.Name+" has no experts")
 		return
 	}
 

@@ -19,7 +19,7 @@ type Sites struct {
 	peakUs          func(s Size, length float64) float64 // speed-of-light time
 	squaredDistance func(octaves Size) float64
 	opFor           func(s Size, length float64) work.Op
-	// sameKernel reports whether two shapes run the same kernel. Only those can be neighbours.
+	// sameKernel, if set, reports whether two shapes run the same kernel, which neighbours must.
 	sameKernel func(a, b Size) bool
 
 	sites   []site
@@ -98,7 +98,8 @@ const (
 	minSquaredDistance = 1e-9
 )
 
-// nearestSites returns up to n sites that run the same kernel as size, nearest first.
+// nearestSites returns up to n sites within maxSquaredDistance that run the same kernel as the given shape, nearest
+// first. It leaves out the site with the index skipSite.
 func (s *Sites) nearestSites(size Size, skipSite, n int) []neighbour {
 	target := toOctaves(size)
 	var neighbours []neighbour

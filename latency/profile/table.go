@@ -79,7 +79,7 @@ type tableQuery struct {
 	provenance latency.Provenance
 }
 
-// lookUp looks up the point in the subtree n.
+// lookUp returns the time of the query's point in the subtree n. depth is the index of n's axis.
 func (q *tableQuery) lookUp(n *gridNode, depth int) (float64, bool) {
 	if depth == len(q.point) {
 		return n.time, true
@@ -101,7 +101,7 @@ func (q *tableQuery) lookUp(n *gridNode, depth int) (float64, bool) {
 	return q.interpolate(n, i, depth)
 }
 
-// interpolate estimates the time between the axis values i-1 and i.
+// interpolate estimates the time between the axis values at the indices i-1 and i.
 func (q *tableQuery) interpolate(n *gridNode, i, depth int) (float64, bool) {
 	v := q.point[depth]
 	low := n.axisValues[i-1]

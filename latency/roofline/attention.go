@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// attentionCost holds the precomputed coefficients that price attention for one group of layers. They
+// attentionCost holds the precomputed coefficients of the attention time for one group of layers. They
 // are in ms and include the layer count and calibration factors.
 type attentionCost struct {
 	window, heads            int
@@ -22,13 +22,14 @@ type attentionCost struct {
 type kernelCost struct {
 	work.Rate
 	law *kernel.Law
-	// Cost of a launch, a FLOP and a byte in ms over all layers: calibrated, then at peak speed.
+	// Times in ms over all layers. launchMs, msPerFLOP and msPerByte are calibrated, whereas minMsPerFLOP and
+	// minMsPerByte are at peak speed.
 	launchMs, msPerFLOP, msPerByte float64
 	minMsPerFLOP, minMsPerByte     float64
 	unsplitMsPerKey                float64 // calibrated [kernel.Law.UnsplitMs] of a key, over all layers
 }
 
-// gemmCost prices a GEMM as a function of its row count.
+// gemmCost gives the time of a GEMM as a function of its row count.
 type gemmCost struct {
 	launchMs                                      float64 // calibrated
 	computeMsPerRow, weightReadMs, memoryMsPerRow float64
@@ -76,10 +77,9 @@ func (m *Model) compileAttention(r *work.Rates) attentionCost {
 func (m *Model) compileRate(r *work.Rate, times float64) kernelCost {
 	law := m.laws[lawKey{r.Class, r.Format.Name, r.Family}]
 	factor := m.factors[groupByClass[r.Class]]
-	flopMs, byteMs := times*1e3/m.gpu.Peak((&work.Op{
-		Class:  r.Class,
-		Format: r.Format,
-	}).Unit()), times*1e3/m.gpu.Bandwidth
+	flopMs, byteMs :=
+		times*1e3/m.gpu.Peak((&work.Op{Class: r.Class, Format: r.Format}).Unit()),
+		times*1e3/m.gpu.Bandwidth
 	return kernelCost{
 		Rate:         *r,
 		law:          law,
@@ -99,7 +99,7 @@ func inverse(v float64) float64 {
 	return 1 / v
 }
 
-// ms prices the effective work (paidFLOPs, paidBytes). The actual work at peak speed is a lower bound.
+// ms returns the time of the effective work (paidFLOPs, paidBytes). The actual work at peak speed is a lower bound.
 func (c *kernelCost) ms(flops, bytes, paidFLOPs, paidBytes float64) float64 {
 	return max(
 		c.launchMs+kernel.Overlap(c.msPerFLOP*paidFLOPs, c.msPerByte*paidBytes),
@@ -118,9 +118,7 @@ func (m *Model) compileUpProjection(r *work.Rates, times float64) gemmCost {
 	law := m.laws[lawKey{work.GEMM, r.Up.Name, ""}]
 
 	// The terms are linear in the rows, so two sizes give the cost of a row and the constant cost of the weights.
-	op32, op64 :=
-		work.GEMMOp(r.Up, 32, r.UpN, r.UpK),
-		work.GEMMOp(r.Up, 64, r.UpN, r.UpK)
+	op32, op64 := work.GEMMOp(r.Up, 32, r.UpN, r.UpK), work.GEMMOp(r.Up, 64, r.UpN, r.UpK)
 	terms32, terms64 := law.Terms(&op32, &m.gpu), law.Terms(&op64, &m.gpu)
 	perRow := (terms64.Memory - terms32.Memory) / 32
 	return gemmCost{
@@ -137,7 +135,7 @@ func (m *Model) compileUpProjection(r *work.Rates, times float64) gemmCost {
 	}
 }
 
-// ms returns the price of the GEMM with n rows.
+// ms returns the time of the GEMM with n rows.
 func (c *gemmCost) ms(n float64) float64 {
 	if !c.enabled || n <= 0 {
 		return 0
@@ -152,7 +150,7 @@ func (c *gemmCost) ms(n float64) float64 {
 	return max(ms, c.computeEfficiency*compute, c.readEfficiency*memory)
 }
 
-// attentionMs returns the price of all operators that read the KV cache.
+// attentionMs returns the time of all operators that read the KV cache.
 func (m *Model) attentionMs(s *work.Sums) float64 {
 	ms := 0.0
 	if s.Tokens() == 0 {
@@ -179,7 +177,7 @@ func (m *Model) measuredAttention(s work.Sums) (ms float64, origin latency.Prove
 	return ms * float64(m.deployment.Model.Depth()), origin, ok
 }
 
-// ms returns the price of a group of layers.
+// ms returns the attention time of all layers in the group.
 func (a *attentionCost) ms(s *work.Sums) float64 {
 	if r := &a.linearState; r.law != nil {
 		flops, bytes := r.TokenFLOPs*s.Tokens(), r.SequenceBytes*s.States()
@@ -192,14 +190,12 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 		bytes, paidPairs :=
 			r.bytes(reach.Prefill, s.PrefillNew),
 			r.law.Pairs(reach.Pairs, s.PrefillNew, s.Deepest(a.window), a.heads)
-		ms += r.ms(r.PairFLOPs*reach.Pairs, bytes, r.PairFLOPs*paidPairs, bytes) +
-			a.expand.ms(reach.Prefill)
+		ms += r.ms(r.PairFLOPs*reach.Pairs, bytes, r.PairFLOPs*paidPairs, bytes) + a.expand.ms(reach.Prefill)
 		reads *= a.rereads
 	}
 
 	if s.DecodeNew > 0 {
-		ms += a.decodeMs(s, s.DecodePairs(reach.Decode),
-			reach.Decode, reads, s.Longest(a.window)) +
+		ms += a.decodeMs(s, s.DecodePairs(reach.Decode), reach.Decode, reads, s.Longest(a.window)) +
 			a.absorb.ms(s.DecodeNew)
 	}
 
@@ -212,7 +208,7 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 	return ms
 }
 
-// decodeMs returns the price of the decode kernel for the given (query, key) pairs and keys. longest is the number of
+// decodeMs returns the time of the decode kernel for the given (query, key) pairs and keys. longest is the number of
 // keys in the longest sequence. reads exceeds keys if the kernel reads some keys more than once. The contexts in s are
 // ignored.
 func (a *attentionCost) decodeMs(s *work.Sums, pairs, keys, reads, longest float64) float64 {
@@ -226,7 +222,8 @@ func (a *attentionCost) decodeMs(s *work.Sums, pairs, keys, reads, longest float
 	return r.atLeastUnsplit(ms, s, longest)
 }
 
-// atLeastUnsplit raises the price of decodes that verify draft tokens to that of their longest sequence on one processor.
+// atLeastUnsplit applies a lower bound to decodes that verify draft tokens: the time of their longest sequence on one
+// SM (see [kernel.Law.UnsplitMs]).
 func (c *kernelCost) atLeastUnsplit(ms float64, s *work.Sums, longest float64) float64 {
 	if c.unsplitMsPerKey > 0 && s.DecodeNew > s.DecodeSeqs {
 		return max(ms, c.launchMs+float64(c.unsplitMsPerKey*longest))

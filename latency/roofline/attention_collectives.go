@@ -14,8 +14,8 @@ var shardedAttentionPass = work.Sums{
 	DecodeNew:     1,
 }
 
-// attentionMessagesMs returns the price of the collectives inside attention. Consecutive decode passes
-// have the same price. The model must have a decodeMessageMemo.
+// attentionMessagesMs returns the time of the collectives inside attention, which is the same in consecutive decode
+// passes. The model must have a decodeMessageMemo.
 func (m *Model) attentionMessagesMs(p *latency.Pass) float64 {
 	if p.PrefillNew == 0 {
 		return m.decodeMessageMemo.getOrCompute(p.DecodeNew, m.decodeMessagesMs)

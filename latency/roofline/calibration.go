@@ -76,8 +76,8 @@ const (
 	maxFloor             = 0.97 // likewise, some kernel beats every law
 )
 
-// h20 is a generation of its own in the calibration. It has a sixth of Hopper's FLOP/s, so its kernels
-// get closer to the peak than on any benchmarked GPU.
+// The H20 is a generation of its own in the calibration. It has a sixth of Hopper's FLOP/s, so its kernels get closer
+// to the peak than on any benchmarked GPU.
 const h20 = calibration.H20
 
 func calibrationGeneration(g *hardware.GPU) string {
@@ -87,12 +87,12 @@ func calibrationGeneration(g *hardware.GPU) string {
 	return g.Generation
 }
 
-// h20MatrixRate is the matrix throughput of one of the H20's 78 processors over that of one of the H100's 132.
+// h20MatrixRate is the H20's matrix throughput per SM relative to the H100's. They have 78 and 132 SMs.
 const h20MatrixRate = (148.0 / 78) / (989.0 / 132)
 
-// adaptToH20 shrinks what the arithmetic of Hopper's kernels loses against the peak. That loss is softmax,
-// scaling and waiting, for which a processor of the H20 is as fast as one of the H100, so it is a smaller part
-// of the longer time. Old engine versions keep their factors, which were fitted to runs on the H20 itself.
+// adaptToH20 moves the compute factors of an H20 towards peak speed. Hopper's kernels miss the peak because of softmax,
+// scaling and waiting. An SM of the H20 does these as fast as an SM of the H100, so they are a smaller fraction of the
+// H20's longer time. Old engine versions keep their factors, which were fitted to runs on the H20 itself.
 func (s *Setup) adaptToH20() {
 	if scope := s.Scope(); scope.Generation != h20 || scope.Version() > 0 {
 		return
@@ -119,7 +119,7 @@ func (s *Setup) Floors() (floors Factors) {
 			continue // collectives have no such law
 		}
 
-		// A floor is the law's efficiency over that of the best kernel.
+		// A floor is the law's efficiency divided by the best kernel's.
 		best := cmp.Or(law.Best, bestEfficiency)
 		if o.Class == work.ContextAttention && law.Compute > 0 {
 			best = law.Compute * bestAttentionSpeedup
@@ -146,9 +146,9 @@ func (s *Setup) Floors() (floors Factors) {
 	return floors
 }
 
-// Ceilings returns the factors above which a group's time would no longer follow from its kernels; 0
-// for the groups of host time. They double on GPUs without kernel tables, and for old engine versions,
-// whose kernels are not those of the tables.
+// Ceilings returns the factors above which a group's time would no longer follow from its kernels, or 0 for the groups
+// of host time. The ceilings double where the kernel tables do not apply: on the H20, on GPUs that are not NVIDIA's,
+// and for old engine versions.
 func (s *Setup) Ceilings() Factors {
 	ceilings := Factors{
 		Compute:       1.5,

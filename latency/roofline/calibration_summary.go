@@ -9,8 +9,8 @@ import (
 // Calibration summarises the built-in terms for an engine, GPU and number format, and their errors
 // on short prompts. [Setup.Calibrate] applies the terms.
 type Calibration struct {
-	Engine, GPU string // GPU "*": any
-	Weights     string // format of most weights; "*": any
+	Engine, GPU string // a GPU of "*" means any
+	Weights     string // format of most weights; "*" means any
 	Experts     bool
 
 	Factors Factors
@@ -27,7 +27,7 @@ type Calibration struct {
 // HeldOut is the error on runs that were left out of the fit, %.
 type HeldOut struct {
 	MAPE, Median, P90 float64 // errors of the time per output token
-	First             float64 // median error of the time to first token; 0: unknown
+	First             float64 // median error of the time to first token, or 0 if unknown
 }
 
 // Calibrations lists [Common] for each calibrated engine, for dense and MoE models.
@@ -86,18 +86,8 @@ func summarize(scope calibration.Scope, experts bool) (Calibration, bool) {
 	summary.Runs = tpot.Runs
 	summary.Deployments = tpot.Deployments
 	summary.Borrowed = !measured || scope.GPU == "*"
-	summary.HeldOut = HeldOut{
-		tpot.ByDeployment[0],
-		tpot.ByDeployment[1],
-		tpot.ByDeployment[2],
-		ttft.ByDeployment[1],
-	}
-	summary.Elsewhere = HeldOut{
-		tpot.BySource[0],
-		tpot.BySource[1],
-		tpot.BySource[2],
-		ttft.BySource[1],
-	}
+	summary.HeldOut = HeldOut{tpot.ByDeployment[0], tpot.ByDeployment[1], tpot.ByDeployment[2], ttft.ByDeployment[1]}
+	summary.Elsewhere = HeldOut{tpot.BySource[0], tpot.BySource[1], tpot.BySource[2], ttft.BySource[1]}
 	return summary, true
 }
 

@@ -8,10 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// This file prices consecutive decode passes, which most of a simulation consists of. The results have
-// the same bits as those of single passes.
+// This file predicts consecutive decode passes, which make up most of a simulation. The results are bit-identical to
+// those of single passes.
 
-// raiseToRankTimes prices consecutive decode passes of one rank and keeps the element-wise maximum in dst.
+// raiseToRankTimes raises each dst[i] to at least the time of one rank's i-th decode pass, counting from p.
 func (m *Model) raiseToRankTimes(p latency.Pass, fixedMs float64, dst []float64) {
 	var buffer [32]float64
 	for len(dst) > 0 {
@@ -53,7 +53,7 @@ func (m *Model) fillDecodeAttention(p *latency.Pass, dst []float64) {
 	}
 }
 
-// addDecodes adds the group's price in p and the decode passes after it. s holds the sums of p.
+// addDecodes adds the group's time in p and the decode passes after it. s holds the sums of p.
 func (a *attentionCost) addDecodes(p *latency.Pass, s *work.Sums, dst []float64) {
 	isPlainDecode := a.indexer.law == nil && p.PrefillNew == 0
 	switch {
@@ -87,7 +87,7 @@ func (a *attentionCost) isWindowFull(p latency.Pass, s *work.Sums, n int) bool {
 }
 
 // addGrowingDecodes is [attentionCost.addDecodes] for plain attention, with the constant terms moved out of the loop.
-// Each pass reads growth more tokens, but at most window tokens of one sequence.
+// growth is the increase in tokens read from one pass to the next, and window limits the length of one sequence.
 func (a *attentionCost) addGrowingDecodes(s *work.Sums, growth, window float64, dst []float64) {
 	r, absorbMs := a.decode, a.absorb.ms(s.DecodeNew)
 	reads, longest := s.Within(a.window).Decode, s.Longest(a.window)

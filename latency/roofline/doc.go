@@ -9,14 +9,14 @@
 //
 // # Terms
 //
-//	price     a time in ms, never money
+//	price     in names such as Pricer, a time in ms, never money
 //	law       the constants of one class of kernels on one GPU, fitted to measured kernel times
 //	borrowed  said of a law whose constants come from another GPU or number format
 //	group     a part of the time that calibration scales by one of the [Factors], such as weight reads
 //	step      the passes that the data-parallel ranks of an instance run together
-//	shape     the part of a pass's price that does not depend on the lengths of its contexts
+//	shape     the part of a pass's time that does not depend on the lengths of its contexts
 //
-// # How a pass is priced
+// # How the time of a pass is computed
 //
 //	the batch ─▶ pad its tokens to a CUDA graph, and to the other ranks    step.go
 //	             add the GEMMs and collectives, by new tokens              model.go, price.go
@@ -35,14 +35,14 @@
 //
 // # Why it is fast
 //
-// From one decode pass of a batch to the next, only the contexts grow. Costs that depend only on the token count
-// are cached, so pricing a decode pass takes one square root per kind of attention. [Model.Decodes] prices many
+// From one decode pass of a batch to the next, only the contexts grow. Costs that depend only on the token count are
+// cached, so predicting a decode pass takes one square root per kind of attention. [Model.Decodes] predicts many
 // consecutive passes in one call.
 //
 // # Where a change goes
 //
 // A new operator goes into package work, its law into package kernel, and its group into Model.addOp. An engine's
-// overhead is a field of [Engine]. [Model.Explain] breaks a price down by operator, and [Model.Parts] by group; both
+// overhead is a field of [Engine]. [Model.Explain] breaks a time down by operator, and [Model.Parts] by group; both
 // must still add up to [Model.Cost]. Write float64(a*b) + c, so that no CPU fuses the two operations. After any change
 // of a time, "make accuracy" shows its effect on the published measurements.
 package roofline

@@ -2,8 +2,8 @@ package roofline
 
 import "github.com/reprise-sim/reprise/latency"
 
-// draftModel prices the draft model of speculative decoding: its decoder layers and the LM head, run once
-// for each draft token, or once for all of them.
+// draftModel predicts the drafting time of speculative decoding. The draft model's decoder layers and the LM head run
+// once for each draft token, or once for the whole block of draft tokens.
 type draftModel struct {
 	*Model
 	numDraftTokens float64
@@ -59,9 +59,9 @@ func draftPasses(p *latency.Pass) (first, later latency.Pass) {
 	return first, later
 }
 
-// blockPass returns the one pass of a block drafter after p: for each sequence that goes on, the last
-// token and a mask for each draft. The drafter's cache is only projected from the target's hidden states,
-// which is left out.
+// blockPass returns the single pass of a block drafter after p. Each sampled sequence contributes its last token and a
+// mask for each draft. The drafter's cache is only projected from the target's hidden states, and the time of that
+// projection is ignored.
 func (d *draftModel) blockPass(p *latency.Pass) latency.Pass {
 	_, block := draftPasses(p)
 	block.DecodeNew *= 1 + int64(d.numDraftTokens)
@@ -89,8 +89,8 @@ func (d *draftModel) passesMs(p *latency.Pass) float64 {
 	return firstCost.Ms() + float64((d.numDraftTokens-1)*laterCost.Ms())
 }
 
-// decodeShapes returns the shapes of the [draftPasses] of a decode pass, if they need no other totals than
-// its contexts. Otherwise, and without a drafter, they are nil.
+// decodeShapes returns the cached shapes of the [draftPasses] of a decode pass. They are nil without a drafter, for a
+// block drafter, if p has no cached shape, or if the drafter fails [Model.onlyFullAttention].
 func (d *draftModel) decodeShapes(p *latency.Pass) (first, later *passShape) {
 	if d == nil || d.draftsBlock {
 		return nil, nil
@@ -133,7 +133,7 @@ func (d *draftModel) addTo(parts *Parts, p *latency.Pass) {
 	}
 }
 
-// description says what the drafting time stands for.
+// description says what the drafting time includes.
 func (d *draftModel) description() string {
 	if d.draftsBlock {
 		return "the draft model's layers and the head, once for all draft tokens"

@@ -46,7 +46,6 @@ func (e *Engine) Family() string {
 	return family
 }
 
-// forGPU adjusts the preset for a GPU.
 func (e Engine) forGPU(g *hardware.GPU) Engine {
 	if g.Generation == "blackwell" && e.BlackwellGraphTokens > 0 {
 		e.GraphTokens = e.BlackwellGraphTokens
@@ -54,7 +53,7 @@ func (e Engine) forGPU(g *hardware.GPU) Engine {
 	return e
 }
 
-// promptGraphTokens returns the tokens of the largest pass with prompts that runs in CUDA graphs, given
+// promptGraphTokens returns the token count of the largest pass with prompts that runs in CUDA graphs. The argument is
 // [Setup.PromptGraphTokens].
 func (e *Engine) promptGraphTokens(configured *int) int {
 	switch {

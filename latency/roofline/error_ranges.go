@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// vendorOf returns the maker of the software stack that a GPU runs, or "" if no run of it was measured.
+// vendorOf returns the vendor of the software stack that a GPU runs, or "" for a vendor without measured runs.
 func vendorOf(g *hardware.GPU) string {
 	switch name, _, _ := strings.Cut(g.Generation, "-"); {
 	case strings.HasPrefix(name, "cdna"):
@@ -32,7 +32,7 @@ func (s *Setup) coupledGPUs() int {
 	return l.GPUs()
 }
 
-// layoutKind returns the kind of layout.
+// layoutKind classifies the parallel layout for [calibration.Scope].
 func (s *Setup) layoutKind() string {
 	l := s.Deployment.Layout
 	hasCoupledRanks, spansNodes := l.DP > 1 && s.Deployment.Model.MoE(), s.coupledGPUs() > gpusPerNode

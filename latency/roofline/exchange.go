@@ -9,7 +9,7 @@ import (
 // dbo_prefill_token_threshold). SGLang splits whatever it can.
 const minSplitDecodeTokens, minSplitPromptTokens = 32, 512
 
-// splitsStep reports whether a step runs as two half batches. minTokens is the tokens of the smallest rank.
+// splitsStep reports whether a step runs as two half batches. minTokens is the smallest token count of any rank.
 func (m *Model) splitsStep(st *stepState, minTokens int64) bool {
 	switch {
 	case !m.twoBatches:
@@ -30,7 +30,7 @@ func (m *Model) sentTokens(st *stepState) int64 {
 	return st.tokensPerBatch(st.maxRankTokens)
 }
 
-// exchangeMs returns the price of sending a step's tokens to their experts and back.
+// exchangeMs returns the time of sending a step's tokens to their experts and back.
 func (m *Model) exchangeMs(st *stepState) float64 {
 	cache := m.decodeExchangeMemo
 	if st.hasPrompts {
@@ -44,8 +44,8 @@ func (m *Model) exchangeMs(st *stepState) float64 {
 	return float64(st.numBatches * batchMs)
 }
 
-// withExchange adds the exchange to a step of ms. With two batches, one computes while the other
-// communicates. They compete for the GPU, so equal times give √2 times either, as in a kernel.
+// withExchange adds the exchange to ms, the time of the rest of the step. With two batches, one computes while the
+// other communicates. They compete for the GPU, so equal times give √2 times either, as in a kernel.
 func (m *Model) withExchange(st *stepState, ms float64) float64 {
 	if st.numBatches > 1 {
 		return kernel.Overlap(ms, st.exchangeMs)
@@ -53,7 +53,7 @@ func (m *Model) withExchange(st *stepState, ms float64) float64 {
 	return ms + st.exchangeMs
 }
 
-// exposedFraction returns the fraction of the exchange that a step of ms does not hide.
+// exposedFraction returns the fraction of the exchange that is not hidden behind ms, the time of the rest of the step.
 func (m *Model) exposedFraction(st *stepState, ms float64) float64 {
 	if st.numBatches == 1 {
 		return 1

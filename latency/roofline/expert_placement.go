@@ -8,15 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// placedExpertMs prices the expert layers under a known placement, where each layer waits for its slowest
-// rank. prefill and decode are the mean tokens per attention rank. routed may be nil or cover only
-// some of the tokens.
+// placedExpertMs returns the time of the expert layers under a known placement, where each layer waits for its slowest
+// rank. prefill and decode are the mean tokens per attention rank. routed may be nil or cover only some of the tokens.
 func (m *Model) placedExpertMs(prefill, decode float64, routed *latency.Routed) (ms float64) {
 	placement, layout := m.deployment.Placement, m.deployment.Layout
 	overAllRanks := func(tokens float64) int64 { return int64(math.Round(tokens * float64(layout.DP))) }
 	tokens := overAllRanks(prefill) + overAllRanks(decode)
 	known := cmp.Or(routed, &latency.Routed{})
-	unknown := max(0, tokens-known.Prefill-known.Decode) // holes, drafts and padding
+	unknown := max(0, tokens-known.Prefill-known.Decode) // unrecorded tokens, drafts and padding
 	unknownPrefill := min(unknown, max(0, overAllRanks(prefill)-known.Prefill))
 
 	readMs := 0.0 // time to read one expert from host memory

@@ -7,16 +7,16 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// expertCost prices the expert layers, which are all alike.
+// expertCost holds the time coefficients of the expert layers, which are all alike.
 type expertCost struct {
 	numLayers               float64
 	law                     *kernel.Law
-	perPair, perExpert      kernel.Terms // cost of one (token, expert) assignment; of one expert's weights
+	perPair, perExpert      kernel.Terms // per (token, expert) assignment, and per expert whose weights are read
 	computeGroup, sortGroup Group        // calibration groups of the arithmetic, and of sorting tokens
 }
 
-// usesDeepGEMM reports whether the experts run in DeepGEMM's grouped products, as they do behind DeepEP in
-// vLLM and SGLang. Its README shows them as fast as its dense products, and so they are priced.
+// usesDeepGEMM reports whether the experts run in DeepGEMM's grouped GEMMs, as they do with DeepEP in vLLM and SGLang.
+// DeepGEMM's README shows grouped GEMMs to be as fast as dense ones, so they get the same compute efficiency.
 func (m *Model) usesDeepGEMM() bool {
 	x := m.deployment.Exchange
 	return x != work.Gather && x != work.OneSided && m.deployment.Weights[arch.Experts] == precision.FP8Block
@@ -43,7 +43,7 @@ func (m *Model) compileExperts() *expertCost {
 	return cost
 }
 
-// expertMs returns the price of all expert layers for the mean new tokens of a rank.
+// expertMs returns the time of all expert layers for the mean new tokens of a rank.
 func (m *Model) expertMs(prefill, decode float64) float64 {
 	if m.deployment.Placement != nil {
 		return m.placedExpertMs(prefill, decode, nil)
@@ -53,7 +53,7 @@ func (m *Model) expertMs(prefill, decode float64) float64 {
 		m.expertLayerMs(pairs, distinct, (prefill+decode)*float64(m.deployment.Layout.DP)))
 }
 
-// expertLayerMs returns the price of one expert layer on a GPU with the given assignments and
+// expertLayerMs returns the time of one expert layer on a GPU with the given assignments and
 // distinct experts. Measured tables are looked up by the tokens of all ranks.
 func (m *Model) expertLayerMs(pairs, distinct, tokens float64) float64 {
 	if m.measuredTables != nil {
@@ -65,8 +65,9 @@ func (m *Model) expertLayerMs(pairs, distinct, tokens float64) float64 {
 	}
 
 	e, f := m.expertCost, &m.factors
-	compute, memory := e.perPair.Compute*pairs, float64(e.perPair.Memory*pairs)+
-		float64(e.perExpert.Memory*distinct)
+	compute, memory :=
+		e.perPair.Compute*pairs,
+		float64(e.perPair.Memory*pairs)+float64(e.perExpert.Memory*distinct)
 	ms := float64(f[Rest]*e.law.LaunchMs) +
 		kernel.Overlap(f[e.computeGroup]*compute, f[ExpertReads]*memory) +
 		float64(f[e.sortGroup]*e.perPair.Side*pairs)

@@ -20,13 +20,13 @@ type Line struct {
 	Source  string             `json:"source"` // where the kernel's constants come from
 }
 
-// Explain itemises the price of a pass. The lines sum to Cost, up to rounding.
+// Explain itemises the time of a pass. The lines sum to Cost, up to rounding.
 func (m *Model) Explain(p *latency.Pass) []Line {
 	st := m.uniformStep(p)
 	return m.explain(p, &st)
 }
 
-// ExplainStep itemises the price of a step: the operators of its slowest rank, with the expert
+// ExplainStep itemises the time of a step: the operators of its slowest rank, with the expert
 // layers over the tokens of all ranks. ranks must not be empty.
 func (m *Model) ExplainStep(ranks []latency.Pass) (slowest int, lines []Line) {
 	st := m.newStep(ranks)
@@ -133,8 +133,8 @@ func (m *Model) Unmeasured(ranks []latency.Pass) (*latency.Pass, string) {
 	return nil, ""
 }
 
-// WithoutTable returns the GEMMs, attention and expert layers of a pass that the model's measured tables
-// leave to a law. It returns nil for a model without tables.
+// WithoutTable names the GEMMs, attention and expert layers of a pass whose times come from a law, because the model's
+// measured tables lack them. It returns nil for a model without tables.
 func (m *Model) WithoutTable(p *latency.Pass) (names []string) {
 	if m.measuredTables == nil {
 		return nil
@@ -159,16 +159,12 @@ func readsCache(o *work.Op) bool {
 func (m *Model) rankOps(p *latency.Pass, st *stepState) []work.Op {
 	s := work.Of(p, 1)
 	prefill, decode := st.tokensPerRank()
-	ops := st.repeatPerBatch(m.deployment.TokenOps(
-		float64(st.tokensPerBatch(m.paddedTokens(p, st))),
-		nil,
-	))
+	ops := st.repeatPerBatch(m.deployment.TokenOps(float64(st.tokensPerBatch(m.paddedTokens(p, st))), nil))
 	ops = m.deployment.AttentionMessages(&s, m.deployment.AttentionOps(&s, ops))
 	ops = append(ops, st.repeatPerBatch(m.deployment.ExpertOps(prefill, decode, nil))...)
 	return m.deployment.HeadOps(s.Sampled, ops)
 }
 
-// explainOp prices one operator.
 func (m *Model) explainOp(o *work.Op) Line {
 	times := float64(o.Times)
 	line := Line{
@@ -204,8 +200,8 @@ func (m *Model) explainOp(o *work.Op) Line {
 	return line
 }
 
-// Parts returns the uncalibrated price of a pass by group. Weighted by the model's factors, the
-// parts sum to the price.
+// Parts returns the uncalibrated time of a pass by group. Weighted by the model's factors, the
+// parts sum to the calibrated time.
 func (m *Model) Parts(p *latency.Pass) Parts {
 	st := m.uniformStep(p)
 	var parts Parts

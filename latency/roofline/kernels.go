@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// moeBackend returns the experts' kernel, or "" for the usual one. Only data-centre Blackwell has tables
-// of several, and there the usual one is TensorRT-LLM's, which vLLM and SGLang reach through FlashInfer.
+// moeBackend returns the experts' kernel, or "" for the default. Only data-centre Blackwell has tables of several
+// kernels. Its default is TensorRT-LLM's kernel, which vLLM and SGLang reach through FlashInfer.
 func (s *Setup) moeBackend() string {
 	d, scope := s.Deployment, s.Scope()
 	format := d.Weights[arch.Experts]
@@ -33,7 +33,7 @@ func (s *Setup) moeBackend() string {
 }
 
 // scalesByChannel reports whether a model's fp8 checkpoint has a scale for each channel, as those of
-// GLM-4.5 to 4.7 and llm-compressor's FP8-dynamic have. FlashInfer's kernels take none of those
+// GLM-4.5 to 4.7 and llm-compressor's FP8-dynamic have. FlashInfer's kernels do not support such scales
 // (vLLM 0.35, _supports_quant_scheme in fused_moe/experts).
 func scalesByChannel(m *arch.Model) bool {
 	return m.Type == "glm4_moe" || strings.HasSuffix(m.Name, "-fp8-dynamic")
@@ -64,7 +64,7 @@ func (s *Setup) awqKernel() awqKernel {
 	return awqMarlin
 }
 
-// trafficFactor returns the bytes that a GEMM moves, over the bytes that it must move.
+// trafficFactor returns the ratio of the bytes that the kernel moves in a GEMM to the minimum, o.Bytes().
 func (k awqKernel) trafficFactor(o *work.Op) float64 {
 	if k == awqMarlin || o.Format != precision.INT4 {
 		return 1
@@ -76,8 +76,8 @@ func (k awqKernel) trafficFactor(o *work.Op) float64 {
 	return 1 + extra/o.Bytes()
 }
 
-// Marlin converts the weights to 16 bits anew for each tile of tokens, and on an A100 reaches only these fractions
-// of the peak. Each follows from the mean time that it adds to bf16 in two of GPUStack's benchmarks of vLLM:
+// Marlin converts the weights to 16 bits anew for each tile of tokens, and on an A100 reaches only these fractions of
+// the peak. Each fraction follows from the mean time that Marlin adds to bf16 in two of GPUStack's benchmarks of vLLM:
 // 0.56 and 0.65 for 4 bits, and 0.47 and 0.56 for 8 bits, with Qwen3-8B and Qwen3-14B.
 const marlinEfficiency4Bit, marlinEfficiency8Bit = 0.60, 0.51
 

@@ -15,15 +15,16 @@ func (m *Model) launchMs(st *stepState) float64 {
 	}
 	ms := m.engine.LaunchMs * m.launchLayers
 	if f := m.factors[Launches]; !st.hasPrompts && st.maxRankTokens <= m.presetGraphTokens && f > 0 {
-		// Cancel the factor, which is that of prompts: the measured servers had graphs for such decodes.
+		// Cancel the calibration factor. It was fitted to prompts, because the measured servers ran such decodes in
+		// graphs.
 		return ms / f
 	}
 	return ms
 }
 
-// launchLayers counts layers by the host's work to launch them. Latent and linear attention have many
-// small kernels and count twice: in SGLang's cookbook a lone short prompt takes 1 to 2.4 ms a layer
-// with full attention, and 2.8 to 5 ms with those. Experts add half a layer, for routing and sorting.
+// launchLayers counts layers, weighted by the host's work to launch them. Latent and linear attention have many small
+// kernels and count twice: in SGLang's cookbook a lone short prompt takes 1 to 2.4 ms a layer with full attention, and
+// 2.8 to 5 ms with latent or linear attention. Experts add half a layer, for routing and sorting.
 func launchLayers(model *arch.Model) (n float64) {
 	for i := range model.Layers {
 		l := &model.Layers[i]
@@ -38,7 +39,7 @@ func launchLayers(model *arch.Model) (n float64) {
 	return n
 }
 
-// withLaunches adds launch overhead to a step of ms. The host launches ahead of the GPU, so the
+// withLaunches adds launch overhead to the step time ms. The host launches ahead of the GPU, so the
 // slower of the two dominates: ⁴√(ms⁴ + launches⁴).
 func (m *Model) withLaunches(st *stepState, ms float64) float64 {
 	launchMs := m.factors[Launches] * m.launchMs(st)

@@ -6,18 +6,18 @@ import "github.com/reprise-sim/reprise/internal/base/lists"
 type Group uint8
 
 const (
-	Compute       Group = iota // compute-bound share of GEMMs
-	Memory                     // memory-bound share of GEMMs
+	Compute       Group = iota // compute-bound part of GEMMs
+	Memory                     // memory-bound part of GEMMs
 	Context                    // prefill attention
 	Decode                     // decode attention
-	Experts                    // compute-bound share of expert layers
+	Experts                    // compute-bound part of expert layers
 	Messages                   // latency of collectives
 	Head                       // LM head and sampler
 	Rest                       // fixed cost of kernels
 	Step                       // host time per pass
 	Sequences                  // host time per sequence
 	Eager                      // host time per layer of an eager pass
-	ExpertReads                // memory-bound share of expert layers
+	ExpertReads                // memory-bound part of expert layers
 	LatentContext              // latent prefill attention
 	LatentDecode               // latent decode attention and indexers
 	States                     // linear attention

@@ -8,7 +8,7 @@ import (
 // isHead reports whether an operator belongs to the last stage.
 func isHead(name string) bool { return name == "head" || name == "sampler" || name == "gather-logits" }
 
-// addOp prices an operator and adds it to the groups it belongs to.
+// addOp splits the uncalibrated time of an operator by group, and adds it to parts.
 func (m *Model) addOp(o *work.Op, parts *Parts) {
 	times := float64(o.Times)
 	if o.Class.Communicates() {
@@ -41,7 +41,7 @@ func (m *Model) addOp(o *work.Op, parts *Parts) {
 	}
 }
 
-// opMs returns the measured time of an operator, or else its calibrated law. Calibration cannot
+// opMs returns the measured time of an operator, or else its law's calibrated time. Calibration cannot
 // push it below the speed-of-light time.
 func (m *Model) opMs(o *work.Op) float64 {
 	if m.measuredTables != nil {
@@ -50,7 +50,7 @@ func (m *Model) opMs(o *work.Op) float64 {
 		}
 	}
 
-	// Collectives have a fast path, because under context parallelism every pass with prompts prices several.
+	// Collectives have a fast path, because under context parallelism every pass with prompts evaluates several.
 	if o.Class.Communicates() && !isHead(o.Name) {
 		ms, launch := m.messageMs(o)
 		return max(
@@ -144,7 +144,6 @@ func (m *Model) messageMs(o *work.Op) (ms, launch float64) {
 	return float64(times * law.Ms(o, &m.gpu)), float64(times * law.Launch(o))
 }
 
-// collectiveLaw returns the law of a collective.
 func (m *Model) collectiveLaw(o *work.Op) *kernel.Message {
 	custom := o.Class == work.AllReduce && m.engine.CustomReduce && o.Message <= maxCustomReduceBytes && o.Ranks <= 8
 	return m.collectiveLaws[messageKey{o.Class, o.Method, o.Ranks, custom}]

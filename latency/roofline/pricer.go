@@ -6,19 +6,19 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// stepPricer prices the steps of one instance. From one decode step to the next, mostly the contexts alone
-// change. It then prices only attention and drafting, once for each rank that has work.
+// stepPricer predicts the steps of one instance. From one decode step to the next, usually only the contexts change. It
+// then recomputes only attention and drafting, once for each rank that has work.
 type stepPricer struct {
 	model *Model
 
 	// These describe the last step.
-	sizes     []rankSize // by rank; empty if it had prompts
+	sizes     []rankSize // by rank; empty if the step had prompts or recorded expert ids
 	step      stepState
 	busyRanks []busyRank
 	fixedMs   float64 // the largest of any rank, idle ones included
 }
 
-// rankSize is all that the fixed price of a decoding rank depends on.
+// rankSize holds everything in a decode pass that [Model.fixedMs] depends on.
 type rankSize struct{ seqs, tokens, logits, paddedTokens int64 }
 
 func sizeOf(p *latency.Pass) rankSize {
@@ -89,7 +89,7 @@ func (p *stepPricer) repeatsLastStep(ranks []latency.Pass) bool {
 	return true
 }
 
-// prepare prices all of a step that does not depend on its contexts.
+// prepare computes the parts of a step's time that do not depend on its contexts.
 func (p *stepPricer) prepare(ranks []latency.Pass) {
 	if p.repeatsLastStep(ranks) {
 		return
@@ -109,7 +109,7 @@ func (p *stepPricer) prepare(ranks []latency.Pass) {
 			p.sizes = append(p.sizes, sizeOf(r))
 		}
 
-		// Idle ranks with the same padding have the same price, which need not be computed again.
+		// Idle ranks with the same padding take the same time, which need not be computed again.
 		idle := hasNoWork(r)
 		if idle && r.Padded == idlePadding {
 			continue
@@ -124,13 +124,12 @@ func (p *stepPricer) prepare(ranks []latency.Pass) {
 		}
 	}
 
-	// Only a step in which all ranks decode can be repeated.
+	// The results can be reused only if no rank has prompts or recorded expert ids.
 	if len(p.sizes) < len(ranks) {
 		p.sizes = p.sizes[:0]
 	}
 }
 
-// addBusyRank records a rank that has work, and its fixed price in the step.
 func (p *stepPricer) addBusyRank(rank int, pass *latency.Pass, fixedMs float64) {
 	n := len(p.busyRanks)
 	p.busyRanks = slices.Grow(p.busyRanks, 1)[:n+1]

@@ -33,8 +33,7 @@ func (m *Model) borrowedShares(s, borrowed *passShape, p *latency.Pass) (shares 
 	if s.step.exchangeMs > 0 {
 		shares[latency.Borrowed] += float64(m.exposedFraction(&s.step, rankMs) * borrowed.step.exchangeMs)
 	}
-	shares[latency.Analytic] = max(0,
-		m.stepDuration(&s.step, rankMs).Ms()-shares[latency.Borrowed])
+	shares[latency.Analytic] = max(0, m.stepDuration(&s.step, rankMs).Ms()-shares[latency.Borrowed])
 	return shares
 }
 

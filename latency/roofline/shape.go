@@ -7,13 +7,13 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// passShape is the part of a lone pass's price that does not depend on its contexts. Only attention and
-// drafting do, so all decode passes with as many sequences and tokens have one shape.
+// passShape is the part of a single pass's time that does not depend on its contexts. Only attention and drafting
+// depend on the contexts, so decode passes with equal numbers of sequences and tokens have the same shape.
 type passShape struct {
 	step    stepState
 	fixedMs float64 // see [Model.fixedMs]
 
-	// A cached shape leads to those of the same pass in other models. Each may be nil.
+	// A cached shape links to the shapes of the same pass in other models. Each may be nil.
 	firstDraft, laterDraft *passShape // see [draftModel.decodeShapes]
 	borrowedShape          *passShape // see [Model.borrowedPart]
 
@@ -38,15 +38,15 @@ type shapesBySeqs [maxShapeSeqs + 1]atomic.Pointer[passShape]
 // onlyDecodes reports whether p has no prompts and no recorded expert ids.
 func onlyDecodes(p *latency.Pass) bool { return p.PrefillSeqs|p.PrefillNew == 0 && p.Routed == nil }
 
-// newShape returns the shape of p.
 func (m *Model) newShape(p *latency.Pass) passShape {
 	s := passShape{step: m.uniformStep(p)}
 	s.fixedMs = m.fixedMs(p, &s.step, m.stepExpertMs(&s.step))
 	return s
 }
 
-// cachedShape returns the shape of p without padding, if p decodes equally many tokens of each of its
-// sequences. Otherwise it returns nil.
+// cachedShape returns the shape of p without padding, or nil if the cache does not cover p. The cache covers passes
+// within its size limits that satisfy [onlyDecodes], have equally many new tokens in each sequence, and compute logits
+// for all new tokens.
 func (m *Model) cachedShape(p *latency.Pass) *passShape {
 	seqs, tokens := p.DecodeSeqs, p.DecodeNew
 	inRange := seqs > 0 && seqs <= maxShapeSeqs && tokens >= seqs && tokens <= seqs*maxShapeNew
@@ -99,7 +99,7 @@ func (m *Model) decodeShape(seqs, tokens int64) *passShape {
 	return &s
 }
 
-// onlyFullAttention reports whether all layers read their whole context, and are priced by their laws.
+// onlyFullAttention reports whether all layers read their whole context and the model has no measured tables.
 func (m *Model) onlyFullAttention() bool {
 	for i := range m.attentionCosts {
 		if a := &m.attentionCosts[i]; a.linearState.law != nil || a.indexer.law != nil || a.window != 0 {
@@ -129,6 +129,5 @@ func (m *Model) passAttentionMs(p *latency.Pass) float64 {
 
 // shapedCost is [Model.Cost] for a pass of shape s.
 func (m *Model) shapedCost(s *passShape, p *latency.Pass) latency.Duration {
-	return m.stepDuration(&s.step,
-		s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
+	return m.stepDuration(&s.step, s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
 }

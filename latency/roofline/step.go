@@ -19,7 +19,7 @@ type stepState struct {
 	prefillTokens, decodeTokens int64
 	exchangeMs                  float64
 
-	expertIDs *latency.Routed // their expert ids; nil: unknown
+	expertIDs *latency.Routed // recorded ids of all ranks, or nil if unknown
 }
 
 // uniformStep returns the step in which every rank computes p.
@@ -62,9 +62,9 @@ func (m *Model) newStep(ranks []latency.Pass) stepState {
 	return st
 }
 
-// chooseBatching decides whether a step is split and padded, given the tokens of its smallest and mean rank.
-// A CUDA graph has one size on all ranks. vLLM also pads for two batches (_synchronize_dp_ranks), and
-// SGLang pads decodes that fill half of the padded size (DpPaddingMode).
+// chooseBatching decides whether a step is split and padded, given the minimum and mean token counts of its ranks. A
+// CUDA graph has one size on all ranks. vLLM also pads for two batches (_synchronize_dp_ranks), and SGLang pads decodes
+// that fill at least half of the padded size (DpPaddingMode).
 func (m *Model) chooseBatching(st *stepState, minTokens, meanTokens int64) {
 	st.numBatches = 1
 	if m.splitsStep(st, minTokens) {
@@ -91,7 +91,7 @@ func (m *Model) addRank(st *stepState, p *latency.Pass) {
 	st.maxRankTokens = max(st.maxRankTokens, tokens)
 }
 
-// setExchangeMs prices the exchange of a step, once all ranks have been added.
+// setExchangeMs must be called after all ranks have been added to the step.
 func (m *Model) setExchangeMs(st *stepState) {
 	if m.decodeExchangeMemo != nil && st.prefillTokens+st.decodeTokens > 0 {
 		st.exchangeMs = m.exchangeMs(st)
@@ -142,7 +142,7 @@ func (st *stepState) tokensPerRank() (prefill, decode float64) {
 	return float64(st.prefillTokens) / n, float64(st.decodeTokens) / n
 }
 
-// stepExpertMs returns the price of the expert layers, which run once for each batch, over the tokens of
+// stepExpertMs returns the time of the expert layers, which run once for each batch, over the tokens of
 // all ranks.
 func (m *Model) stepExpertMs(st *stepState) float64 {
 	switch {
@@ -159,11 +159,11 @@ func (m *Model) stepExpertMs(st *stepState) float64 {
 	return m.expertMs(st.tokensPerRank())
 }
 
-// hasNoOverheads reports whether neither an exchange nor launches add to the price of the step.
+// hasNoOverheads reports whether neither an exchange nor launches add to the time of the step.
 func (st *stepState) hasNoOverheads() bool { return st.usesFullGraph && st.exchangeMs == 0 }
 
-// stepDuration reports the price of a step as prefill time if it has prompts, otherwise as decode time.
-// ms lacks the exchange and the launches.
+// stepDuration adds the exchange and the launches to ms. It returns the result as prefill time if the step has prompts,
+// and otherwise as decode time.
 func (m *Model) stepDuration(st *stepState, ms float64) latency.Duration {
 	if !st.hasNoOverheads() {
 		ms = m.withExchange(st, ms)
@@ -177,7 +177,7 @@ func (m *Model) stepDuration(st *stepState, ms float64) latency.Duration {
 	return latency.Duration{DecodeMs: ms}
 }
 
-// addStepOverheads adds the exchange and the launches to the prices of consecutive decode steps.
+// addStepOverheads adds the exchange and the launches to the times of consecutive decode steps.
 func (m *Model) addStepOverheads(st *stepState, stepMs []float64) {
 	if st.hasNoOverheads() {
 		return
@@ -197,7 +197,7 @@ func (m *Model) Step(ranks []latency.Pass) (latency.Duration, error) {
 	return m.stepDuration(&st, ms), nil
 }
 
-// slowestRank returns the rank that the others wait for, and the price of the step.
+// slowestRank returns the rank that the others wait for, and its time without the exchange and the launches.
 func (m *Model) slowestRank(ranks []latency.Pass, st *stepState) (rank int, ms float64) {
 	expertMs := m.stepExpertMs(st)
 	for i := range ranks {
@@ -220,7 +220,7 @@ func (m *Model) StepDecodes(first []latency.Pass, dst []float64) error {
 	expertMs := m.stepExpertMs(&st)
 	clear(dst)
 
-	// Idle ranks with the same padding have the same price, which need not be computed again.
+	// Idle ranks with the same padding take the same time, which need not be computed again.
 	idlePadding := int64(-1) // of the last idle rank
 	for i := range first {
 		p := &first[i]

@@ -28,8 +28,8 @@ type Rates struct {
 	State Rate
 	// Heads and KVHeads are per GPU.
 	Heads, KVHeads int
-	// Shards GPUs divide the cached tokens, which Decode and Index allow for. QueryShards GPUs divide the
-	// prompt tokens of large passes; see [Sums.IndexPairs]. 0 means 1.
+	// Shards is the number of GPUs that divide the cached tokens; Decode and Index already account for it. QueryShards
+	// is the number of GPUs that divide the prompt tokens of large passes; see [Sums.IndexPairs]. 0 means 1.
 	Shards, QueryShards int
 }
 
@@ -108,9 +108,7 @@ func AttentionOp(c Class, cache precision.Format, s Shape) Op {
 		window = float64(s.Window)
 	}
 
-	pairs, reads :=
-		windowPairs(s.New, s.Before, window),
-		min(s.Before+s.New, s.New+window-1)
+	pairs, reads := windowPairs(s.New, s.Before, window), min(s.Before+s.New, s.New+window-1)
 	o := r.op(c.String(), 1, s.Seqs*pairs, s.Seqs*reads, s.Seqs*s.New)
 	o.Shape = s
 	o.Shape.Pairs, o.Shape.Deepest = s.Seqs*pairs, min(s.Before+s.New, window)
@@ -216,8 +214,7 @@ func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, 
 		if r.UpN > 0 {
 			dst = append(dst, gemm("absorb", r.Up, r.Times, sums.DecodeNew, r.UpN, r.UpK))
 		}
-		o := r.Decode.op("decode-attention", r.Times,
-			sums.DecodePairs(reach.Decode), reach.Decode, sums.DecodeNew)
+		o := r.Decode.op("decode-attention", r.Times, sums.DecodePairs(reach.Decode), reach.Decode, sums.DecodeNew)
 		if sums.PrefillNew > 0 {
 			o.Cache *= r.Rereads
 		}
@@ -228,13 +225,8 @@ func (d *Deployment) layerAttentionOps(r *Rates, a *arch.Attention, sums *Sums, 
 	}
 
 	if r.Index.Class == IndexScore {
-		dst = append(dst, r.Index.op(
-			"index-scores",
-			r.Times,
-			sums.IndexPairs(r.QueryShards, r.Window),
-			sums.PrefillBefore+sums.PrefillNew+sums.DecodeContext,
-			0,
-		))
+		dst = append(dst, r.Index.op("index-scores", r.Times,
+			sums.IndexPairs(r.QueryShards, r.Window), sums.PrefillBefore+sums.PrefillNew+sums.DecodeContext, 0))
 	}
 	return dst
 }

@@ -6,8 +6,8 @@ import "github.com/reprise-sim/reprise/latency/arch"
 // heads: the cached tokens under decode context parallelism (DCP), or the prompt tokens of sparse
 // attention.
 
-// ContextShards returns among how many GPUs the cached tokens of a layer are divided. Windows and states
-// stay as they are.
+// ContextShards returns the number of GPUs among which the cached tokens of a layer are divided. Sliding windows and
+// linear-attention states are not divided.
 func (d *Deployment) ContextShards(a *arch.Attention) int {
 	if a.Linear != nil || a.Window > 0 {
 		return 1
@@ -23,14 +23,14 @@ func (d *Deployment) IndexShards(a *arch.Attention) int {
 	return d.ContextShards(a)
 }
 
-// kvHeads returns the KV heads of a GPU. The GPUs that divide a context have the same ones.
+// kvHeads returns the number of KV heads on a GPU. The GPUs that divide a context hold the same heads.
 func (d *Deployment) kvHeads(a *arch.Attention) float64 {
 	return shardSize(a.KVHeads, d.Layout.TP/d.ContextShards(a))
 }
 
-// divideContext adjusts the rates for DCP. A GPU attends with the heads of all shards to its share of
-// the tokens, so it reads less and computes as much. An indexer has all its heads anyway, and so both reads and
-// computes less.
+// divideContext adjusts the rates for DCP. A GPU attends to its part of the tokens with the heads of all shards, so it
+// reads less but computes as much. The indexer of latent attention has all its heads on every GPU anyway, and so both
+// reads and computes less.
 func (d *Deployment) divideContext(a *arch.Attention, r Rates) Rates {
 	r.Shards = d.ContextShards(a)
 	r.Decode.ReadBytes /= float64(r.Shards)
@@ -66,8 +66,8 @@ func (d *Deployment) dividesQueries(a *arch.Attention) bool {
 		a.Compression == arch.Compression{}
 }
 
-// worthDividing reports whether the pass has enough prompt tokens, and one of them more context than the
-// topK tokens that it attends to (vLLM 0.35 build_shardq_split).
+// worthDividing reports whether the pass has enough prompt tokens, and some prompt token's context exceeds the topK
+// tokens that it attends to (vLLM 0.35 build_shardq_split).
 func (s *Sums) worthDividing(topK int) bool {
 	return s.PrefillNew >= minDividedPromptTokens && s.Deepest(0) > float64(topK)
 }
@@ -116,8 +116,8 @@ func (d *Deployment) headBytes(a *arch.Attention) (query, output float64) {
 	return bytesPerDim * float64(a.HeadDim), bytesPerDim * float64(a.HeadDim)
 }
 
-// queryMessages appends the two all-to-alls that give each GPU all heads of its share of tokens prompt tokens,
-// and return the outputs (vLLM 0.35 attention/ops/shardq.py).
+// queryMessages appends two all-to-alls. The first gives each GPU all heads for its part of the prompt tokens, and the
+// second returns the outputs (vLLM 0.35 attention/ops/shardq.py).
 func (d *Deployment) queryMessages(l *arch.Layer, tokens float64, dst []Op) []Op {
 	n := d.Layout.TP
 	sent := tokens * float64(n-1) / float64(n)
@@ -127,11 +127,10 @@ func (d *Deployment) queryMessages(l *arch.Layer, tokens float64, dst []Op) []Op
 		Op{Name: "return-outputs", Class: AllToAll, Times: l.Count, Message: sent * output, Ranks: n})
 }
 
-// contextMessages appends the collectives of DCP (vLLM 0.35 mla_attention.py and flash_attn.py). Tokens
-// that attend to the divided cache gather their queries. One all-to-all returns their partial outputs with the
-// softmax sums, as under the backend a2a, SGLang's default; ag_rs moves as many bytes in two collectives.
-// The prompts of latent attention gather the cached context instead. divided says that each GPU has
-// only its share of the prompt tokens.
+// contextMessages appends the collectives of DCP (vLLM 0.35 mla_attention.py and flash_attn.py). Tokens that attend to
+// the divided cache gather their queries. One all-to-all returns their partial outputs with the softmax sums, as under
+// the backend a2a, SGLang's default; ag_rs moves as many bytes in two collectives. The prompts of latent attention
+// gather the cached context instead. queriesDivided is set if each GPU has only its part of the prompt tokens.
 func (d *Deployment) contextMessages(l *arch.Layer, sums *Sums, queriesDivided bool, dst []Op) []Op {
 	const fp32Bytes, candidateBytes = 4, 8 // a candidate is a score and a position
 	attn := &l.Attention

@@ -8,15 +8,15 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// draftDepths holds the decoder layers of each method's draft model. That of a block drafter is in its
-// own checkpoint, so it is assumed to be that of DFlash's published drafts (Chen et al. 2026).
+// draftDepths holds the number of decoder layers in each method's draft model. A block drafter's depth is given only in
+// its own checkpoint, so the depth of DFlash's published drafters is assumed (Chen et al. 2026).
 var draftDepths = map[string]int{"eagle": 1, "mtp": 1, "dflash": 5, "dspark": 5}
 
 // eagleVocab is the draft_vocab_size of 25 of SpecForge's 26 configurations of EAGLE-3.
 const eagleVocab = 32000
 
-// Drafter returns the draft model of speculative decoding: decoder layers on the GPUs of the last
-// stage, with the target's embedding and LM head, or EAGLE's smaller head. It returns nil for methods without one.
+// Drafter returns the draft model of speculative decoding: decoder layers on the GPUs of the last stage, with the
+// target's embedding and LM head, or EAGLE's smaller head. It returns nil for methods without a draft model.
 func (d *Deployment) Drafter(draft latency.Draft) *Deployment {
 	if draft.Tokens < 1 || draftDepths[draft.Method] == 0 {
 		return nil

@@ -50,8 +50,8 @@ func (d *Deployment) Exchanging() bool {
 	return d.Model.MoE() && (d.Layout.DP > 1 || d.Exchange != Gather)
 }
 
-// ExchangeOps appends the collectives around the expert layers. tokens is the tokens of a rank: the mean
-// over the ranks for [Gather], and otherwise the largest, since all ranks wait for that sender.
+// ExchangeOps appends the collectives around the expert layers. tokens is a rank's token count: the mean over the ranks
+// for [Gather], and otherwise the maximum, since all ranks wait for the largest sender.
 func (d *Deployment) ExchangeOps(tokens float64, prompts bool, dst []Op) []Op {
 	if tokens <= 0 || !d.Exchanging() {
 		return dst
@@ -74,7 +74,9 @@ func (d *Deployment) ExchangeOps(tokens float64, prompts bool, dst []Op) []Op {
 		Experts: f.Experts,
 		TopK:    f.TopK,
 	}
-	elements := tokens / float64(layout.TP) * float64(f.ExpertInput(d.Model.Hidden)) // the GPUs of a rank share its tokens
+
+	// The GPUs of a rank divide its tokens among them.
+	elements := tokens / float64(layout.TP) * float64(f.ExpertInput(d.Model.Hidden))
 	dispatch, combine := route.Ops(elements, d.Weights[arch.Experts])
 	dispatch.Times, combine.Times = layers, layers
 	return append(dst, dispatch, combine)

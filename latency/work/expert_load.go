@@ -31,7 +31,7 @@ type Load struct {
 }
 
 // Place validates and builds a placement. layers has one entry per layer, or one for all layers.
-// shares comes from [Mixture.Probabilities].
+// The profile shares comes from [Mixture.Probabilities].
 func (x Mixture) Place(layers []LayerPlacement, ranks int, shares *latency.RoutingProfile) (*Placement, error) {
 	if len(layers) != 1 && len(layers) != x.Layers {
 		return nil, usererr.New("the placement must have 1 layer or the model's %d, but has %d", x.Layers, len(layers))
@@ -124,7 +124,8 @@ func (p *Placement) Loads(prefill, decode int64, counts []int32, visit func(rank
 			// Each recorded token of an expert goes to one of its replicas, all equally likely.
 			if counts != nil && counts[replica.expert] > 0 {
 				pairs += float64(float64(counts[replica.expert]) * replica.tokenFraction)
-				missProbability = float64(missProbability * powProbability(1-replica.tokenFraction, int64(counts[replica.expert])))
+				missProbability = float64(missProbability *
+					powProbability(1-replica.tokenFraction, int64(counts[replica.expert])))
 			}
 
 			load := &loads[replica.rank]

@@ -39,11 +39,8 @@ func (d *Deployment) ExpertLoad(prefill, decode float64) (pairs, distinct float6
 		pairs += float64(skewed * dpRanks * float64(f.TopK) / epRanks *
 			math.Sqrt(d.stragglerSpread*epRanks/float64(f.Experts)))
 	}
-	distinct = stragglerCount(
-		d.Distinct(prefill*dpRanks, decode*dpRanks)/epRanks,
-		d.stragglerSpread,
-		float64(f.Experts)/epRanks,
-	)
+	distinct = stragglerCount(d.Distinct(prefill*dpRanks, decode*dpRanks)/epRanks,
+		d.stragglerSpread, float64(f.Experts)/epRanks)
 	return pairs, distinct
 }
 
@@ -113,7 +110,7 @@ func fusedExpertOp(f precision.Format, matrices, hidden, width, pairs float64, s
 	}
 }
 
-// valueExpertsOp returns the routed value projections of tokens tokens as one GEMM with the same FLOPs
+// valueExpertsOp returns the routed value projections of a layer as one GEMM with the same FLOPs
 // and weight reads. It assumes uniform routing.
 func (d *Deployment) valueExpertsOp(l *arch.Layer, tokens float64) Op {
 	a := &l.Attention

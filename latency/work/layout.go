@@ -16,8 +16,8 @@ type Layout struct {
 	PP int // pipeline stages
 	// ExpertTP and ExpertEP are the tensor-parallel and expert-parallel sizes of MoE layers.
 	ExpertTP, ExpertEP int
-	// DCP is the decode context-parallel size: so many of a rank's GPUs divide the cached tokens among
-	// them. It divides TP; 0 means 1.
+	// DCP is the decode context-parallel size: the number of a rank's GPUs among which the cached tokens are divided.
+	// It must be a divisor of TP; 0 means 1.
 	DCP int
 }
 
@@ -38,11 +38,11 @@ func (l Layout) RankGPUs() int { return l.TP * l.PP }
 // StageGPUs returns the number of GPUs of one pipeline stage, over all ranks.
 func (l Layout) StageGPUs() int { return l.TP * l.DP }
 
-// KVShards returns into how many parts the GPUs of one rank and stage split the cache of a token. Parts
-// are equal where the cache has fewer heads than that, or latent vectors.
+// KVShards returns the number of parts into which the GPUs of one rank and stage split the cache of a token. Parts are
+// duplicated if the cache has fewer heads than parts, or holds latent vectors.
 func (l Layout) KVShards() int { return l.TP }
 
-// BlockSpan returns how many times as many tokens a KV block spans as one GPU holds of it.
+// BlockSpan returns the ratio of the tokens in a KV block to the tokens of that block on one GPU.
 func (l Layout) BlockSpan() int { return max(1, l.DCP) }
 
 // String formats the layout as in "TP8 DCP8", "DP8 EP8" or "TP2 PP2", omitting sizes of 1.
@@ -77,7 +77,7 @@ type Deployment struct {
 	// UnpackedDecode is set if mixed batches run one attention kernel in which decodes read the
 	// cache per query head instead of per GQA group.
 	UnpackedDecode bool
-	// Placement, if not nil, replaces Routing with known expert shares and ranks.
+	// Placement, if not nil, replaces Routing with known expert probabilities and ranks.
 	Placement *Placement
 	// Exchange is the method by which tokens reach their experts. All but Gather need ExpertTP 1.
 	Exchange Exchange
@@ -153,30 +153,29 @@ func (d *Deployment) validate() error {
 		return err
 	}
 	if layout.DCP < 0 || layout.TP%layout.BlockSpan() != 0 {
-		return parallelSizeError("engine.decode_context_parallel_size", layout.DCP, "divide the tensor-parallel size of %d",
-			layout.TP)
+		return parallelSizeError("engine.decode_context_parallel_size", layout.DCP,
+			"divide the tensor-parallel size of %d", layout.TP)
 	}
 
 	moe := d.Model.MoE()
 	if moe && layout.ExpertTP*layout.ExpertEP != layout.StageGPUs() {
 		return parallelSizeError("latency.expert_parallel_size", layout.ExpertEP,
-			"divide the number of GPUs, %d (TP %d × DP %d)",
-			layout.StageGPUs(), layout.TP, layout.DP)
+			"divide the number of GPUs, %d (TP %d × DP %d)", layout.StageGPUs(), layout.TP, layout.DP)
 	}
 	if depth := d.Model.Depth(); depth < layout.PP {
-		return parallelSizeError("latency.pipeline_parallel_size", layout.PP, "be at most the %d layers of %s",
-			depth, d.Model.Name)
+		return parallelSizeError("latency.pipeline_parallel_size", layout.PP,
+			"be at most the %d layers of %s", depth, d.Model.Name)
 	}
 
 	for i := range d.Model.Layers {
 		a, f := &d.Model.Layers[i].Attention, &d.Model.Layers[i].FFN
 		if h := a.QueryHeads(); h%layout.TP != 0 {
-			return parallelSizeError("engine.tensor_parallel_size", layout.TP, "divide the %d attention heads of %s",
-				h, d.Model.Name)
+			return parallelSizeError("engine.tensor_parallel_size", layout.TP,
+				"divide the %d attention heads of %s", h, d.Model.Name)
 		}
 		if f.Experts > 0 && f.Experts < layout.ExpertEP {
-			return parallelSizeError("latency.expert_parallel_size", layout.ExpertEP, "be at most the %d experts of %s",
-				f.Experts, d.Model.Name)
+			return parallelSizeError("latency.expert_parallel_size", layout.ExpertEP,
+				"be at most the %d experts of %s", f.Experts, d.Model.Name)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (x Mixture) String() string {
 	return fmt.Sprintf("%d layers of %d experts, top %d", x.Layers, x.Experts, x.TopK)
 }
 
-// Curve returns the expert shares for a popularity curve. Each layer and curve gets a fixed
+// Curve returns the routing profile for a popularity curve. Each layer and curve gets a fixed
 // pseudo-random expert order, because real and random tokens favour unrelated experts.
 func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
 	profile := &latency.RoutingProfile{}

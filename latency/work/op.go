@@ -89,8 +89,8 @@ type Shape struct {
 // Bytes returns the memory traffic of one execution, excluding Side.
 func (o *Op) Bytes() float64 { return o.Weights + o.Cache + o.Moved }
 
-// Unit returns the compute unit: the weight format's unit for GEMMs and experts, the keys' for an indexer,
-// otherwise bf16.
+// Unit returns the compute unit. GEMMs, experts and an indexer with fp8 keys use the unit of their format, and other
+// operators use bf16.
 func (o *Op) Unit() precision.Unit {
 	if o.Class == GEMM || o.Class == Experts || (o.Class == IndexScore && o.Format == precision.FP8) {
 		return o.Format.Unit
@@ -128,6 +128,5 @@ func GEMMOp(f precision.Format, m, n, k float64) Op {
 // ExpertOp returns one fused layer of gated experts with shape s and evenly balanced tokens.
 func ExpertOp(f precision.Format, s Shape) Op {
 	width := shardSize(s.Width, s.GPUs)
-	return fusedExpertOp(f, 3, float64(s.Hidden), width,
-		s.Tokens*float64(s.TopK)/float64(s.Parts), s)
+	return fusedExpertOp(f, 3, float64(s.Hidden), width, s.Tokens*float64(s.TopK)/float64(s.Parts), s)
 }

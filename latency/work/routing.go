@@ -168,7 +168,7 @@ func expNegative(x float64) float64 {
 	return sum
 }
 
-// interpolate returns D(x) by linear interpolation.
+// interpolate returns D(x) for a token count x, by linear interpolation.
 func (d *distinctTable) interpolate(x float64) float64 {
 	last := len(d.points) - 1
 

@@ -62,8 +62,7 @@ func (d *Deployment) latentOutputOps(l *arch.Layer, tokens float64, dst []Op) []
 	}
 	if v.OutGroups > 0 {
 		groups := shardSize(v.OutGroups, d.Layout.TP)
-		dst = append(dst,
-			gemm("output-groups", f, l.Count, tokens, groups*float64(v.OutRank), width/groups))
+		dst = append(dst, gemm("output-groups", f, l.Count, tokens, groups*float64(v.OutRank), width/groups))
 		width = groups * float64(v.OutRank)
 	}
 	return append(dst, gemm("output", f, l.Count, tokens, float64(d.Model.Hidden), width))

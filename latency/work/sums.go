@@ -155,7 +155,7 @@ func (s *Sums) Within(window int) Reach {
 	return reach
 }
 
-// windowPairs counts the (query, key) pairs of newTokens new tokens after cached cached tokens in window window.
+// windowPairs counts the (query, key) pairs inside a sliding window, for new tokens that follow cached ones.
 func windowPairs(newTokens, cached, window float64) float64 {
 	switch inside := window - cached; {
 	case cached >= window:

@@ -11,8 +11,8 @@ func (d *Deployment) Ops(sums *Sums, dst []Op) []Op {
 	return d.HeadOps(sums.Sampled, dst)
 }
 
-// TokenOps appends the operators that depend only on a rank's new token count tokens: projections, MLPs,
-// elementwise kernels and all-reduces.
+// TokenOps appends the operators that depend only on a rank's number of new tokens: projections, MLPs, elementwise
+// kernels and all-reduces.
 func (d *Deployment) TokenOps(tokens float64, dst []Op) []Op {
 	if tokens <= 0 {
 		return dst
@@ -68,7 +68,6 @@ func (d *Deployment) projectionOps(l *arch.Layer, tokens float64, dst []Op) []Op
 
 	queryHeads := shardSize(attn.Heads, tp)
 	outputWidth := queryHeads * float64(attn.HeadDim)
-
 	// The gate is projected together with the queries, and is as wide.
 	if attn.Gated {
 		queryHeads *= 2
@@ -92,8 +91,7 @@ func (d *Deployment) latentProjectionOps(l *arch.Layer, tokens float64, dst []Op
 	format := d.Weights[arch.AttentionProj]
 	latent, heads := attn.Latent, shardSize(attn.Heads, d.Layout.TP)
 	if down := attn.DownWidth(); down > 0 {
-		dst = append(dst,
-			gemm("latent-down", d.Weights[arch.LatentDown], l.Count, tokens, float64(down), hidden))
+		dst = append(dst, gemm("latent-down", d.Weights[arch.LatentDown], l.Count, tokens, float64(down), hidden))
 	}
 
 	queryInput := float64(latent.QueryRank)
@@ -127,8 +125,7 @@ func (d *Deployment) mlpOps(l *arch.Layer, tokens float64, dst []Op) []Op {
 		addUpAndDown("mlp", arch.MLP, ffn.Width)
 	}
 	if ffn.Experts > 0 {
-		dst = append(dst,
-			gemm("router", d.Weights[arch.Router], l.Count, tokens, float64(ffn.Experts), hidden))
+		dst = append(dst, gemm("router", d.Weights[arch.Router], l.Count, tokens, float64(ffn.Experts), hidden))
 	}
 
 	// Latent experts work in a hidden size of their own, so tokens are projected into it and back.
@@ -194,7 +191,7 @@ func (d *Deployment) layerMessages(l *arch.Layer, tokens float64, dst []Op) []Op
 	return dst
 }
 
-// HeadOps appends the LM head and the sampler for numSampled sampled tokens.
+// HeadOps appends the LM head and the sampler for numSampled tokens.
 func (d *Deployment) HeadOps(numSampled float64, dst []Op) []Op {
 	if numSampled <= 0 {
 		return dst

@@ -9,7 +9,7 @@ import (
 // Difference is a mismatch between a response and the recording.
 type Difference struct {
 	What     string `json:"what"`
-	Position int    `json:"position"` // 0-based output index (for experts, including the prompt); −1: none
+	Position int    `json:"position"` // 0-based output index (for experts, including the prompt); −1 if none
 	Want     string `json:"want"`
 	Got      string `json:"got"`
 }
@@ -82,7 +82,9 @@ func (m styledMode) compareEnd(c *Call, a *wire.Answer) (d []Difference) {
 	if a.Usage != nil && int(a.Usage.CompletionTokens) != c.N {
 		d = append(d, newDifference("usage.completion_tokens", -1, c.N, a.Usage.CompletionTokens))
 	}
-	atEndToken := m.Forcer != nil && a.Finish == "stop" // on llama.cpp (Forcer), a forced output may end with its end token
+
+	// On llama.cpp, which has a Forcer, a forced output may end with an end token.
+	atEndToken := m.Forcer != nil && a.Finish == "stop"
 	if a.Finish != "length" && !atEndToken {
 		d = append(d, newDifference("finish_reason", -1, "length", a.Finish))
 	}

@@ -27,7 +27,7 @@ func (o *jsonObject) addRaw(name, value string) {
 	o.text = append(o.text, value...)
 }
 
-// addMembers adds encoded members, if there are any, after the first.
+// addMembers appends members that are already encoded, unless text is nil. The object must already have a member.
 func (o *jsonObject) addMembers(text []byte) {
 	if text != nil {
 		o.text = append(append(o.text, ','), text...)
@@ -72,5 +72,4 @@ func (o *jsonObject) openNested(name string) jsonObject {
 // closeNested ends a nested object and resumes o.
 func (o *jsonObject) closeNested(inner jsonObject) { o.text = append(inner.text, '}') }
 
-// end closes the object.
 func (o *jsonObject) end() []byte { return append(o.text, '}') }

@@ -5,7 +5,7 @@ import "github.com/reprise-sim/reprise/trace"
 // Mix holds a trace's forcing mode and an optional fallback for calls without token ids.
 type Mix struct {
 	Mode
-	Lacking Mode // if nil, a mode that forces tokens refuses such calls
+	Lacking Mode // the fallback; if nil, a mode that forces tokens refuses calls without ids
 }
 
 // Of returns the mode for a call.

@@ -53,12 +53,13 @@ type Call struct {
 	Priority int32
 	Routes   string // name of a table of experts to force; "" for none
 	Stream   bool
-	// MadeUp is set if the prompt's ids are not recorded ones, and Experts asks the server to return the experts that
-	// it used, even if Routes forces none.
+	// MadeUp is set if the prompt's ids are synthetic rather than recorded. Experts asks the server to return the
+	// experts that it used, even if Routes forces none.
 	MadeUp, Experts bool
 }
 
-// Most returns how many tokens a call may get: the recorded output length, unless m forces nothing.
+// Most returns the maximum number of output tokens of a call. That is the recorded output length, or, if m forces
+// nothing, the recorded limit if there is one.
 func Most(m Mode, c *Call) int {
 	if m.Level() == Floating {
 		return c.Sampling.maxTokens(c.N)

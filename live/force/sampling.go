@@ -103,7 +103,7 @@ func (s *Sampling) eachParam(kinds paramKind, visit func(name, value string)) {
 	}
 }
 
-// Merge adds to s the seed and the distribution parameters of other that s does not have yet. Merging all calls gives
+// Merge copies the seed and the distribution parameters from other, unless s has them already. Merging all calls gives
 // one set of parameters, with which a single probe can ask a server about the whole trace.
 func (s *Sampling) Merge(other *Sampling) {
 	other.eachParam(distributionParam|seedParam, func(name, value string) {
@@ -143,7 +143,8 @@ func (s *Sampling) maxTokens(fallback int) int {
 	return fallback
 }
 
-// forcedRefusalReason describes the first parameter that conflicts with forcing the tokens or the length, or returns "".
+// forcedRefusalReason describes the first parameter that conflicts with forcing the tokens or the length, or returns
+// "".
 func (s *Sampling) forcedRefusalReason() string {
 	for _, name := range s.names {
 		value := s.values[name]
@@ -185,7 +186,7 @@ var neutralValues = map[string][]string{
 	"tool_choice": {`"auto"`, `"none"`}, "bad_words": {"[]"}, "logprobs": {"false"}, "grammar": {`""`},
 }
 
-// notNeutralReason is the reason to reject a parameter that a replay supports only with a value that has no effect.
+// notNeutralReason is the reason to refuse a parameter that a replay supports only with a value that has no effect.
 func notNeutralReason(name string, value json.RawMessage) string {
 	supported := "absent"
 	if values := neutralValues[name]; len(values) > 0 {
@@ -211,7 +212,8 @@ func isNull(value json.RawMessage) bool { return string(value) == "null" }
 
 func isRedacted(value json.RawMessage) bool { return string(value) == `"redacted"` }
 
-// isNumeric reports whether a value contains no strings. Booleans pass, which logprobs needs.
+// isNumeric reports whether a value contains no strings. Booleans pass, which logprobs needs. logit_bias has string
+// keys, so it only has to be an object or null.
 func isNumeric(name string, value json.RawMessage) bool {
 	if name == "logit_bias" {
 		return value[0] == '{' || isNull(value)

@@ -6,16 +6,16 @@ import (
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
-// Spelling turns a prompt into text for a server that takes no ids. Prompts that share a prefix of
-// ids share it as text.
+// Spelling turns a prompt into text for a server that takes no ids. Prompts with a common prefix of ids get texts with
+// a common prefix.
 type Spelling struct {
 	Name      string
-	words     []string        // one for each id, by its hash
+	words     []string        // the hash of an id selects its word
 	tokenizer *tokenize.Model // if set, recorded ids are decoded instead
 }
 
-// Spellings need no tokenizer. A subword tokenizer makes one token of each word, and one that works
-// on bytes makes one of each letter.
+// Spellings lists the spellings that need no tokenizer. Both aim at one token per id: a subword tokenizer makes one
+// token of each word, and a byte-level tokenizer makes one token of each letter.
 var Spellings = []*Spelling{
 	{Name: "made-up words", words: spacePrefixedWords(`the of and to in is that for it as with was on be at by this had not are but from or have an
 		they which one you were all we can her has there been if more when will would who so no out up into do any your what
@@ -26,7 +26,6 @@ var Spellings = []*Spelling{
 	{Name: "made-up letters", words: strings.Split("abcdefghijklmnopqrstuvwxyz", "")},
 }
 
-// spacePrefixedWords returns the words of a text, each after a space.
 func spacePrefixedWords(text string) (words []string) {
 	for word := range strings.FieldsSeq(text) {
 		words = append(words, " "+word)
@@ -46,7 +45,6 @@ func Decoded(m *tokenize.Model) *Spelling {
 	return s
 }
 
-// promptText returns the text of a call's prompt.
 func (s *Spelling) promptText(c *Call) string {
 	text := make([]byte, 0, 5*len(c.Prompt))
 	for _, id := range c.Prompt {

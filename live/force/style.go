@@ -42,7 +42,7 @@ func (m styledMode) Refuses(s *Sampling) string {
 // StyleOf returns the style of a mode of this package.
 func StyleOf(m Mode) Style { return m.(styledMode).Style }
 
-// In returns m in another style.
+// In returns a copy of m that writes its requests in the style s.
 func In(m Mode, s Style) Mode { return styledMode{m.Name(), m.Level(), s} }
 
 // Omitted lists the optional fields that s leaves out.
@@ -155,7 +155,7 @@ func (w *requestWriter) writeOptional(o *jsonObject, field, value string) {
 	w.optionalFields = append(w.optionalFields, field)
 }
 
-// writeParameters writes the sampling parameters, the limit and what forces the output.
+// writeParameters writes the sampling parameters, the output limit and the fields that force the output.
 func (w *requestWriter) writeParameters(o *jsonObject) {
 	call, limitField := w.call, w.nameOf("max_tokens")
 	writeSampling := func(kinds paramKind) {
@@ -184,7 +184,9 @@ func (w *requestWriter) writeParameters(o *jsonObject) {
 	case Plugin:
 		writeSampling(distributionParam)
 		o.addInt(limitField, w.pluginLimit())
-		if w.Endpoint.OpenLimit && string(call.Sampling.values["ignore_eos"]) == "true" { // it changes what the scheduler reserves
+
+		// A recorded ignore_eos is kept, because it changes how much memory the scheduler reserves.
+		if w.Endpoint.OpenLimit && string(call.Sampling.values["ignore_eos"]) == "true" {
 			o.addBool("ignore_eos", true)
 		}
 		w.writePluginArgs(o, call.Output)
@@ -213,7 +215,6 @@ func (w *requestWriter) pluginLimit() int {
 	return max(c.N, c.Sampling.maxTokens(c.N))
 }
 
-// writePluginArgs writes the plug-in's arguments, if there are any.
 func (w *requestWriter) writePluginArgs(o *jsonObject, tokens []uint32) {
 	if len(tokens) == 0 && w.call.Routes == "" {
 		return

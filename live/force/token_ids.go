@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Known reports whether the trace has every id of s. It is false for nil, which has only a length.
+// Known reports whether the trace has every id of s. It is false for nil, which means that only a length is recorded.
 func Known(s *token.Seq) bool {
 	if s == nil {
 		return false
@@ -75,7 +75,7 @@ func NewFiller(vocabulary int) Filler {
 // Largest returns the largest id that f generates.
 func (f Filler) Largest() uint32 { return uint32(f.firstID + f.numIDs - 1) }
 
-// Append appends the ids of n's prompt. If only its length is known, they derive from the node id.
+// Append appends the ids of n's prompt. If only the prompt's length is known, the ids are derived from the node id.
 func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
 	s := n.Input
 	if s == nil {
@@ -88,8 +88,7 @@ func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
 			dst = append(dst, l.Tokens[:k]...)
 		case l.BlockIDs != nil:
 			for j := range k {
-				dst = append(dst,
-					f.syntheticID(l.Scope, l.BlockIDs[j/l.BlockSize], uint64(j%l.BlockSize)))
+				dst = append(dst, f.syntheticID(l.Scope, l.BlockIDs[j/l.BlockSize], uint64(j%l.BlockSize)))
 			}
 		default:
 			for j := range k {
@@ -110,7 +109,7 @@ func (f Filler) Fold(ids []uint32, vocabulary int) {
 	}
 }
 
-// syntheticID returns the synthetic id of token offset of a block or stream.
+// syntheticID returns the id of the token at an offset in a block or stream, which scope and source identify.
 func (f Filler) syntheticID(scope, source, offset uint64) uint32 {
 	return uint32(f.firstID + mix64(scope+mix64(source+mix64(offset)))%f.numIDs)
 }

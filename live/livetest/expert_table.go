@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// expertTable holds expert ids by position, layer and rank; −1 lets the model choose.
+// expertTable holds expert ids by position, layer and top-k slot; −1 lets the model choose.
 type expertTable struct {
 	shape [3]int
 	ids   []int16
@@ -42,8 +42,7 @@ func (s *Server) usedExperts(j *job, outputTokens int) *expertTable {
 				table.ids = append(table.ids, int16((p*7+l*3+k)%experts.Count))
 			}
 			if offset := table.offset(p, l); j.forcedExperts != nil &&
-				offset < len(j.forcedExperts.ids) &&
-				j.forcedExperts.ids[offset] >= 0 {
+				offset < len(j.forcedExperts.ids) && j.forcedExperts.ids[offset] >= 0 {
 				copy(table.ids[offset:offset+experts.TopK], j.forcedExperts.ids[offset:])
 			}
 		}

@@ -9,7 +9,7 @@ type Faults struct {
 	CutToContext bool // no effect: forced ids are always truncated to the remaining context
 	CutTo        int  // truncate the output to this length
 
-	WrongToken  int    // change the token at this position
+	WrongToken  int    // change the forced token at this position
 	WrongExpert int    // change the first expert of layer 0 at this position
 	LostTable   bool   // lose the route table before the call runs
 	Finish      string // override finish_reason
@@ -56,7 +56,6 @@ func (f *Faults) injectError(w http.ResponseWriter, received *Received) bool {
 	return true
 }
 
-// writeError responds with an error object.
 func writeError(w http.ResponseWriter, status int, text string) {
 	writeJSON(w, status, errorObject(status, text))
 }

@@ -87,7 +87,8 @@ func (s *Server) handleGenerate(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// handleCall decodes a request into req and runs its job, injecting any faults.
+// handleCall decodes a request into req and runs its job, injecting any faults. stream points into req, and parse makes
+// the job from req, so both are used only after decoding.
 func (s *Server) handleCall(
 	w http.ResponseWriter, r *http.Request, req any, stream *bool, parse func(Faults) (*job, *apiError),
 ) {
@@ -266,7 +267,7 @@ func (s *Server) loadRouteTable(j *job, arguments map[string]any) *apiError {
 	return nil
 }
 
-// sendError sends an error. A streaming request gets a 400 inside the stream (vLLM 0.32).
+// sendError answers with apiErr. For a streaming request, a 400 becomes an error event in a stream (vLLM 0.32).
 func (s *Server) sendError(w http.ResponseWriter, stream bool, apiErr *apiError) {
 	if !stream || apiErr.status != http.StatusBadRequest {
 		writeError(w, apiErr.status, apiErr.text)

@@ -17,7 +17,7 @@ type responseBuilder struct {
 	writtenTokens           int
 }
 
-// chunk returns one stream chunk.
+// chunk returns the stream chunk for ids, and counts them as written.
 func (b *responseBuilder) chunk(ids []int32, last bool) map[string]any {
 	b.writtenTokens += len(ids)
 	choice := map[string]any{"index": 0, "finish_reason": nil}
@@ -87,7 +87,7 @@ func (b *responseBuilder) addTimings(m map[string]any) {
 
 func durationMs(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// addExperts adds the experts that were used.
+// addExperts counts a job's forced experts, and adds the used experts to the choice if the server returns them.
 func (b *responseBuilder) addExperts(choice map[string]any) {
 	e := b.server.options.Experts
 	if e == nil {
@@ -122,7 +122,6 @@ func newStreamWriter(w http.ResponseWriter, f Faults) *streamWriter {
 	return out
 }
 
-// writeEvent writes an object.
 func (s *streamWriter) writeEvent(v any) {
 	text, err := json.Marshal(v)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 // eos is the token that ends an unforced output.
 const eos = 2
 
-// runJob serves a job.
 func (s *Server) runJob(w http.ResponseWriter, r *http.Request, j *job) {
 	s.mu.Lock()
 	s.numRunning++
@@ -51,7 +50,7 @@ func (s *Server) runJob(w http.ResponseWriter, r *http.Request, j *job) {
 	}
 }
 
-// streamTokens writes the tokens as they come.
+// streamTokens writes the tokens at the configured pace, and injects the faults that occur within a stream.
 func (s *Server) streamTokens(w http.ResponseWriter, r *http.Request, response *responseBuilder, ids []int32) {
 	faults := &response.job.faults
 	out := newStreamWriter(w, *faults)
@@ -193,8 +192,7 @@ func (s *Server) cachedTokens(j *job) (tokens int) {
 
 // cacheBlocks caches the blocks of a call that has ended; its last token was never computed.
 func (s *Server) cacheBlocks(j *job, output []int32) {
-	computed := append(append([]int32(nil), j.prompt...),
-		output[:max(0, len(output)-1)]...)
+	computed := append(append([]int32(nil), j.prompt...), output[:max(0, len(output)-1)]...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.eachBlockKey(j.salt, computed, func(key uint64) bool {

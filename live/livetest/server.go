@@ -10,10 +10,10 @@ import (
 
 // Options configure the server.
 type Options struct {
-	Model       string // served name; "": tiny
-	MaxModelLen int    // 0: 4096
-	Vocabulary  int    // 0: 1024
-	BlockSize   int    // tokens per block of the prefix cache; 0: 16
+	Model       string // served name; default "tiny"
+	MaxModelLen int    // default 4096
+	Vocabulary  int    // default 1024
+	BlockSize   int    // tokens per block of the prefix cache; default 16
 
 	// Features, with the vLLM flag or plug-in that enables each.
 	TraceReplay bool                      // --enable-trace-replay
@@ -39,7 +39,7 @@ type Options struct {
 type Experts struct {
 	Layers, TopK, Count int
 	Return              bool   // --enable-return-routed-experts
-	RoutesDir           string // where route tables are read, "": experts are not forced
+	RoutesDir           string // where route tables are read; if "", experts are not forced
 }
 
 // Received is a generation request that the server received.
@@ -139,7 +139,7 @@ func (s *Server) Forget() {
 	clear(s.cachedBlocks)
 }
 
-// recordRequest logs a request. Retries differ only in their headers and request_id.
+// recordRequest logs a request and numbers its attempt. Retries differ only in their headers and request_id.
 func (s *Server) recordRequest(r *http.Request, body []byte) *Received {
 	received := &Received{
 		Path:   r.URL.Path,

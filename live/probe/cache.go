@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/live/force"
 )
 
-// patternedPrompt returns a fixed prompt of n ids, made from those of trialPrompt.
+// patternedPrompt returns a fixed prompt of n ids, which are taken from trialPrompt.
 func patternedPrompt(n int) (prompt []uint32) {
 	for i := range n {
 		prompt = append(prompt, trialPrompt[(i+i/7)%len(trialPrompt)])
@@ -17,8 +17,8 @@ func patternedPrompt(n int) (prompt []uint32) {
 	return prompt
 }
 
-// cacheTrialTokens returns the prompt length with which to test the prefix cache. It is longer than any KV block, if
-// the context allows, because only full blocks are cached.
+// cacheTrialTokens returns the prompt length with which to test the prefix cache. Only full blocks are cached, so the
+// prompt is longer than the usual KV block sizes, if the context allows.
 func (c *Capabilities) cacheTrialTokens() int {
 	tokens := 300
 	if c.Dialect == dialect.LlamaCpp { // llama.cpp has no KV blocks, and often runs on a CPU
@@ -40,7 +40,8 @@ func (p *Prober) measureCacheHit(
 	return int(n), reported
 }
 
-// probeCache tests the prefix cache by sending the same prompt twice, and then under a salt that no run has used.
+// probeCache tests the prefix cache by sending the same prompt twice. After a hit, it sends the prompt under a new
+// salt, to learn whether the server ignores salts.
 func (p *Prober) probeCache(ctx context.Context, c *Capabilities) {
 	m := c.weakestMode()
 	if m == nil {

@@ -24,7 +24,7 @@ type Capabilities struct {
 	// CachedTokens is set if the server reports cached prompt tokens, and PrefixCache if a repeated
 	// prompt hit the cache.
 	CachedTokens, PrefixCache bool
-	Package                   *Package // nil without a plug-in from integrations
+	Package                   *Package // status of Reprise's plug-in; nil if the server has none
 
 	Dialect   *dialect.Dialect
 	MaxPrompt int // a separate limit on the prompt; 0 if there is only MaxModelLen
@@ -49,11 +49,11 @@ func (c *Capabilities) countWorkers(page gjson.Result) {
 	c.Workers = len(page.Get("workers").Array())
 }
 
-// inheritFromWorkers completes a gateway's description from those of its workers.
+// inheritFromWorkers completes a gateway's description from the descriptions of its workers.
 func (c *Capabilities) inheritFromWorkers(workers []*Capabilities) {
 	c.Workers = max(c.Workers, len(workers))
 	for _, w := range workers {
-		if c.Dialect == dialect.OpenAI { // OpenAI stands for a server that is not identified yet
+		if c.Dialect == dialect.OpenAI { // the server is not identified yet
 			c.Dialect = w.Dialect
 		}
 		c.Server = cmp.Or(c.Server, w.Server)
@@ -64,7 +64,7 @@ func (c *Capabilities) inheritFromWorkers(workers []*Capabilities) {
 	}
 }
 
-// dialect returns the server's dialect, which a caller's own Capabilities may lack.
+// dialect returns the server's dialect. It defaults to vLLM, for a Capabilities value that a caller has built itself.
 func (c *Capabilities) dialect() *dialect.Dialect { return cmp.Or(c.Dialect, dialect.VLLM) }
 
 // Way is the result of probing one forcing mode.

@@ -84,7 +84,7 @@ func (p *Prober) statusError(path string, status int, body []byte) error {
 	return failure.Remedy(useAPIServer)
 }
 
-// modelError explains why none of the served models, of which there is at least one, can be chosen.
+// modelError explains why none of the served models can be chosen. served must not be empty.
 func (p *Prober) modelError(served []string) error {
 	const maxListedModels = 9
 

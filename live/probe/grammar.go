@@ -36,8 +36,7 @@ func (p *Prober) tryNative(ctx context.Context, c *Capabilities) Way {
 	if err != nil {
 		return Way{Mode: m, Why: shortenMessage(err.Error())}
 	}
-	w, _ := p.tryMode(ctx, c,
-		force.In(m, force.Style{Endpoint: c.Dialect.ByGrammar, Forcer: forcer}))
+	w, _ := p.tryMode(ctx, c, force.In(m, force.Style{Endpoint: c.Dialect.ByGrammar, Forcer: forcer}))
 	return w
 }
 

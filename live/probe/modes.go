@@ -15,8 +15,8 @@ import (
 )
 
 // A server's features cannot be told from its version, and a gateway hides even the kind of server. So each forcing
-// mode is tried with a short call (a trial), on each endpoint that the server may have. dialect.OpenAI stands for a
-// server that is not identified yet, and a trial that reveals the server replaces it.
+// mode is tried with a short call (a trial), on each endpoint that the server may have. A server has the dialect
+// dialect.OpenAI until its description or a trial identifies it.
 
 // Probe calls use low ids (single bytes), which every model has.
 var (
@@ -107,8 +107,9 @@ func (p *Prober) tryEndpoints(
 	return best
 }
 
-// rulesOut reports whether earlier trials make an endpoint pointless. For Length, another endpoint has answered with
-// the wrong length already. For Plugin, Length (c.Ways[0]) has worked on another path, so only that path is tried.
+// rulesOut reports whether earlier trials make it pointless to try a mode on an endpoint. For Length, that is so if
+// another endpoint has already given a complete but wrong answer. For Plugin, it is so if Length (c.Ways[0]) has worked
+// on another path.
 func (c *Capabilities) rulesOut(modeName string, e *dialect.Endpoint, furthest *wire.Answer) bool {
 	if modeName == force.Length {
 		return furthest != nil && furthest.Failure == nil
@@ -164,10 +165,7 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 		return w
 	}
 
-	style := force.StyleOf(c.modeForEndpoint(
-		force.Text,
-		cmp.Or(c.Dialect, dialect.OpenAI).Plain[0],
-	))
+	style := force.StyleOf(c.modeForEndpoint(force.Text, cmp.Or(c.Dialect, dialect.OpenAI).Plain[0]))
 	var best Way
 	minDistance := math.Inf(1)
 	for _, style.Text = range force.Spellings {
@@ -192,7 +190,7 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 	return c.Way(m)
 }
 
-// textTrialTokens is the length of a trial's prompt as text: enough to tell how it is tokenized.
+// textTrialTokens is the number of ids in the prompt of a text trial, enough to tell how the server tokenizes the text.
 const textTrialTokens = 64
 
 // tryMode sends a short call in mode m. If the response has fields that only one kind of server sends, that identifies
@@ -267,8 +265,7 @@ func (p *Prober) negotiateFields(ctx context.Context, m force.Mode, call *force.
 	// Each trial restores one field, and still omits the refused fields and the untested ones.
 	var refused []string
 	for i, field := range optional {
-		withField := p.send(ctx,
-			force.Without(m, slices.Concat(refused, optional[i+1:])...), call)
+		withField := p.send(ctx, force.Without(m, slices.Concat(refused, optional[i+1:])...), call)
 		if withField.Failure == nil {
 			answer = withField
 		} else {
@@ -278,7 +275,7 @@ func (p *Prober) negotiateFields(ctx context.Context, m force.Mode, call *force.
 	return force.Without(m, refused...), answer
 }
 
-// Accepting returns m without those of the sampling parameters that the server refuses.
+// Accepting tries the sampling parameters s on the server, and returns a copy of m that omits the refused ones.
 func (p *Prober) Accepting(ctx context.Context, c *Capabilities, m force.Mode, s *force.Sampling) force.Mode {
 	call := p.newTrialCall(c.Model, trialPrompt, trialOutput)
 	call.Sampling = s
@@ -291,7 +288,7 @@ func (p *Prober) Accepting(ctx context.Context, c *Capabilities, m force.Mode, s
 func (p *Prober) newTrialCall(model string, prompt, output []uint32) *force.Call {
 	s, err := force.ParseSampling(fmt.Appendf(nil, `{"max_tokens":%d}`, len(output)+1))
 	if err != nil {
-		panic(err) // it is an object
+		panic(err) // the text above is a valid JSON object
 	}
 	return &force.Call{
 		Model:    model,
@@ -323,7 +320,7 @@ func (p *Prober) send(ctx context.Context, m force.Mode, c *force.Call) *wire.An
 	return p.Client.Do(ctx, p.newRequest(m, c))
 }
 
-// weakestMode returns the mode that asks the least of a server and still bounds the output, or nil.
+// weakestMode returns the working mode that asks the least of a server and still bounds the output, or nil.
 func (c *Capabilities) weakestMode() force.Mode {
 	for _, name := range []string{force.Length, force.Text, force.None, force.Plugin, force.Native} {
 		if w := c.Way(mustFindMode(name)); w != nil && w.Works {

@@ -60,14 +60,13 @@ func (c *Counters) Astray() (lines []string) {
 // Since returns the change since an earlier reading.
 func (c Counters) Since(before Counters) Counters {
 	return Counters{
-		CallsForced:    c.CallsForced - before.CallsForced,
-		TokensForced:   c.TokensForced - before.TokensForced,
-		TokensVerified: c.TokensVerified - before.TokensVerified,
-		TokensWrong:    c.TokensWrong - before.TokensWrong,
-		CallsRouted:    c.CallsRouted - before.CallsRouted,
-		ExpertsForced:  c.ExpertsForced - before.ExpertsForced,
-		CallsLost:      c.CallsLost - before.CallsLost,
-
+		CallsForced:     c.CallsForced - before.CallsForced,
+		TokensForced:    c.TokensForced - before.TokensForced,
+		TokensVerified:  c.TokensVerified - before.TokensVerified,
+		TokensWrong:     c.TokensWrong - before.TokensWrong,
+		CallsRouted:     c.CallsRouted - before.CallsRouted,
+		ExpertsForced:   c.ExpertsForced - before.ExpertsForced,
+		CallsLost:       c.CallsLost - before.CallsLost,
 		ExpertsUnrouted: c.ExpertsUnrouted - before.ExpertsUnrouted,
 	}
 }

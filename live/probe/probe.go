@@ -58,7 +58,6 @@ func (p *Prober) Describe(ctx context.Context) (*Capabilities, error) {
 	return c, p.readPluginStatus(ctx, c)
 }
 
-// setLimits keeps what a server says of its model.
 func (c *Capabilities) setLimits(about dialect.About) {
 	c.MaxModelLen = cmp.Or(about.Context, c.MaxModelLen)
 	c.MaxPrompt = cmp.Or(about.Prompt, c.MaxPrompt)
@@ -66,7 +65,8 @@ func (c *Capabilities) setLimits(about dialect.About) {
 	c.hasByteTokens = about.SpellsBytes
 }
 
-// describeLoaded asks llama.cpp for the model again. With --models-dir, it describes one only once a call has loaded it.
+// describeLoaded reads llama.cpp's model list again if the vocabulary is still unknown. With --models-dir, the server
+// describes a model only once a call has loaded it.
 func (p *Prober) describeLoaded(ctx context.Context, c *Capabilities) {
 	if c.Dialect != dialect.LlamaCpp || c.Vocabulary > 0 {
 		return
@@ -97,7 +97,6 @@ func (p *Prober) fetchPage(ctx context.Context, path string) gjson.Result {
 	return gjson.ParseBytes(text)
 }
 
-// getJSON fetches and decodes a JSON object.
 func (p *Prober) getJSON(ctx context.Context, path string, into any) error {
 	text, status, err := p.Client.Get(ctx, p.URL+path, p.Header)
 	switch {
@@ -113,7 +112,7 @@ func (p *Prober) getJSON(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-// selectModel selects the model, and returns what its entry says about the server.
+// selectModel sets c.Model and c.Dialect from /v1/models, and returns what the model's entry says about the server.
 func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialect.About, err error) {
 	var list struct {
 		Data []struct {
@@ -134,7 +133,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 
 	// Some gateways list only a placeholder instead of their workers' model.
 	if slices.Equal(served, []string{dialect.UnknownModel}) {
-		c.Dialect, c.Model = dialect.OpenAI, p.Model // a worker takes "" for its only model
+		c.Dialect, c.Model = dialect.OpenAI, p.Model // to a worker, "" means its only model
 		if len(p.Workers) > 0 {
 			c.Model = cmp.Or(p.Model, p.Workers[0].Model)
 		}
@@ -159,7 +158,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 	return about, nil
 }
 
-// readPluginStatus reads the plug-in's status, if it is installed.
+// readPluginStatus adds the plug-in's status and limits to c. A server without the plug-in is no error.
 func (p *Prober) readPluginStatus(ctx context.Context, c *Capabilities) error {
 	status := &Package{}
 	if p.getJSON(ctx, pluginStatusPath, status) != nil {
@@ -170,7 +169,6 @@ func (p *Prober) readPluginStatus(ctx context.Context, c *Capabilities) error {
 	return nil
 }
 
-// pluginStatusPath is the plug-in's status endpoint.
 const pluginStatusPath = "/reprise/v1/status"
 
 // Counters returns the plug-in's counters, or nil without the plug-in.

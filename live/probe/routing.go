@@ -23,12 +23,12 @@ const RoutingTrials = 8
 // something that a replay adds. Plain requests had no such miss.
 type Routing struct {
 	BySalt   int
-	ByFields int // those of the forcing mode
+	ByFields int // misses caused by the request fields of the forcing mode
 }
 
-// Routing tests whether a gateway routes calls in mode m, with a salt if salted, as it routes plain ones. vllm-router
-// 0.1.17 ignores caches for a salt, and for any field of a completion that it does not know. The test is skipped for
-// what appears to be a single server.
+// Routing tests whether a gateway routes calls in mode m as it routes plain requests. If salted is set, the calls have
+// a cache salt. vllm-router 0.1.17 stops routing by cache if a completion has a salt or any field that the router does
+// not know. The test is skipped for what appears to be a single server, and if cache hits are not reported.
 func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, salted bool) (r Routing) {
 	looksLikeEngine := c.Workers == 0 && c.PrefixCache && c.Dialect != dialect.OpenAI
 	if c.Workers == 1 || looksLikeEngine || !c.CachedTokens {
@@ -49,16 +49,14 @@ func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, sal
 	switch {
 	case misses < 2 || p.countRepeatMisses(ctx, c, plain, "") > 0: // too few to tell, or plain requests miss too
 	case salted: // test the salt and the fields separately
-		r.BySalt, r.ByFields =
-			p.countRepeatMisses(ctx, c, plain, salt),
-			p.countRepeatMisses(ctx, c, m, "")
+		r.BySalt, r.ByFields = p.countRepeatMisses(ctx, c, plain, salt), p.countRepeatMisses(ctx, c, m, "")
 	default:
 		r.ByFields = misses
 	}
 	return r
 }
 
-// repeatHitsCache reports whether a prompt without a salt finds its prefix when it is repeated.
+// repeatHitsCache sends a new prompt twice without a salt, and returns true if the repeat hits the cache.
 func (p *Prober) repeatHitsCache(ctx context.Context, c *Capabilities, m force.Mode) bool {
 	prompt := c.uncachedPrompt()
 	p.measureCacheHit(ctx, c, m, prompt, "")

@@ -28,8 +28,7 @@ func (p *Prober) Text(ctx context.Context, c *Capabilities, ids []uint32) (text 
 	}
 
 	echo := func(ids []uint32) string {
-		return p.postCompletion(ctx, c, slices.Concat(trialPrompt[:1], ids), "echo").
-			Get("text").Str
+		return p.postCompletion(ctx, c, slices.Concat(trialPrompt[:1], ids), "echo").Get("text").Str
 	}
 
 	// A server that ignores echo also returns text, but none that grows with the prompt.

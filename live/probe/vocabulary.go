@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Knows reports whether id is in the model's vocabulary. It assumes so unless the server objects.
+// Knows asks the server whether id is in the model's vocabulary. It returns true unless the server objects to the id.
 func (p *Prober) Knows(ctx context.Context, c *Capabilities, id uint32) bool {
 	m := c.weakestMode()
 	if m == nil || force.StyleOf(m).Text != nil {
@@ -22,9 +22,7 @@ func (p *Prober) Knows(ctx context.Context, c *Capabilities, id uint32) bool {
 
 	// A server that does not check a prompt's ids may crash on an unknown one, so ask by a logit bias first. The second
 	// bias, for an id that every model has, shows that the server does not simply refuse all biases.
-	if !c.dialect().ChecksIDs &&
-		p.refusesBias(ctx, c, id) &&
-		!p.refusesBias(ctx, c, trialPrompt[0]) {
+	if !c.dialect().ChecksIDs && p.refusesBias(ctx, c, id) && !p.refusesBias(ctx, c, trialPrompt[0]) {
 		return false
 	}
 
@@ -34,8 +32,8 @@ func (p *Prober) Knows(ctx context.Context, c *Capabilities, id uint32) bool {
 		!strings.Contains(answer.Failure.Detail, "vocab")
 }
 
-// refusesBias reports whether the server refuses a logit bias for id. SGLang 1.0.1 checks those ids
-// (SamplingParams.verify), but not the ones of a prompt.
+// refusesBias sends a logit bias for id, and returns true if the server refuses it. SGLang 1.0.1 checks the ids of
+// biases (SamplingParams.verify), but not the ids of a prompt.
 func (p *Prober) refusesBias(ctx context.Context, c *Capabilities, id uint32) bool {
 	body, _ := json.Marshal(map[string]any{"model": c.Model, "prompt": "a", "max_tokens": 1,
 		"logit_bias": map[string]int{strconv.Itoa(int(id)): 1}}) // strings and numbers cannot fail

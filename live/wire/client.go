@@ -111,7 +111,7 @@ type Request struct {
 	URL    string
 	Header http.Header // Content-Type is always set to JSON
 	Body   []byte      // not modified
-	Most   int         // requested output tokens; 0 if unknown
+	Most   int         // maximum number of output tokens requested; 0 if unknown
 	// Tokens, if set, receives the output token count whenever it grows, in the goroutine of Do.
 	Tokens func(n int32, atMs float64)
 	// PromptTokens is the prompt length; 0 if unknown.
@@ -132,8 +132,8 @@ func (c *Client) Do(ctx context.Context, req *Request) *Answer {
 	return a
 }
 
-// do fills in a, and returns the call's failure or nil. After [DONE] it returns at once and leaves the rest of the body
-// to a goroutine, so that the wait for EOF is no part of the call's latency.
+// do fills in answer, and returns the call's failure or nil. After [DONE] it returns at once and leaves the rest of the
+// body to a goroutine, so that the wait for EOF is no part of the call's latency.
 func (c *Client) do(ctx context.Context, req *Request, answer *Answer) *Failure {
 	ctx, watch, stop := c.withTimeouts(ctx)
 	tracedCtx, trip := keepalive.Follow(ctx, c.options.Now)
@@ -175,7 +175,6 @@ func (c *Client) do(ctx context.Context, req *Request, answer *Answer) *Failure 
 // a busy server delays and some servers never send.
 const drainTimeout = 5 * time.Second
 
-// newHTTPRequest converts req to an HTTP request.
 func newHTTPRequest(ctx context.Context, req *Request) *http.Request {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, req.URL, bytes.NewReader(req.Body))
 	if err != nil {

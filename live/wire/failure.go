@@ -88,7 +88,8 @@ func networkFailure(ctx context.Context, err error, kind metrics.Reason, status 
 	case cause != nil:
 		kind, err = metrics.Interrupted, cause
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE),
-		errors.Is(err, syscall.EADDRNOTAVAIL) && !strings.Contains(err.Error(), "[::1]"): // no port is free; for ::1 it means no IPv6
+		errors.Is(err, syscall.EADDRNOTAVAIL) && !strings.Contains(err.Error(), "[::1]"):
+		// EADDRNOTAVAIL means that no local port is free, except for ::1, where it means that IPv6 is unavailable.
 		kind = metrics.ClientLimit
 	}
 	return &Failure{Kind: kind, Status: status, Detail: fmt.Sprint(err)}

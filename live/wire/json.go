@@ -32,7 +32,6 @@ func prefixFieldPath(member string, err error) error {
 	return err
 }
 
-// wrongTypeError returns the error for a value of the wrong type.
 func wrongTypeError(field string, v gjson.Result, want string) error {
 	got := strings.ToLower(v.Type.String())
 	switch {

@@ -35,5 +35,5 @@ func (m *message) addCompletion(numEarlierIDs int) error {
 	return err
 }
 
-// finishReasons translates stop_type.
+// finishReasons maps llama.cpp's stop_type to OpenAI's finish_reason.
 var finishReasons = map[string]string{"limit": "length", "eos": "stop", "word": "stop"}

@@ -19,7 +19,7 @@ type message struct {
 	Reported gjson.Result // the raw usage object
 	Metrics  *ServerTimes
 	Error    *serverError
-	Object   string // "error" if the next three fields describe an error
+	Object   string // "error" if Message, Code and Type describe an error
 	Message  string
 	Code     flexibleCode
 	Type     string
@@ -38,8 +38,8 @@ type choice struct {
 	RoutedExperts string
 }
 
-// parse parses text into m, reusing its buffers. Thousands of chunks arrive per second, nearly all
-// with just one choice, so it makes a single pass; encoding/json takes three times as long.
+// parse decodes text into m, reusing m's buffers. Thousands of chunks arrive per second, nearly all with just one
+// choice, so parse reads the members in a single pass; encoding/json takes three times as long.
 func (m *message) parse(text []byte) error {
 	if err := m.parseObject(text); err != nil {
 		return fmt.Errorf("%w in %s", jsonError(err), excerpt(text))
@@ -167,9 +167,7 @@ func (c *choice) parseIDs(list gjson.Result) (err error) {
 		return wrongTypeError("choices.token_ids", list, "a list")
 	}
 	list.ForEach(func(_, v gjson.Result) bool {
-		if v.Type != gjson.Number ||
-			v.Num != math.Trunc(v.Num) ||
-			math.Abs(v.Num) > math.MaxInt32 {
+		if v.Type != gjson.Number || v.Num != math.Trunc(v.Num) || math.Abs(v.Num) > math.MaxInt32 {
 			err = wrongTypeError("each of choices.token_ids", v, "a whole number below 2^31")
 			return false
 		}

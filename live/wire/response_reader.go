@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/sse"
 )
 
-// responseReader reads one response.
 type responseReader struct {
 	answer  *Answer
 	request *Request
@@ -25,7 +24,8 @@ type responseReader struct {
 // errMalformed marks a response that cannot be parsed.
 var errMalformed = errors.New("the response makes no sense")
 
-// receive reads a response into the answer, as a stream or whole by its Content-Type, and returns its failure or nil.
+// receive reads a response into the answer, and returns its failure or nil. The Content-Type decides whether the body
+// is read as a stream.
 func (r *responseReader) receive(ctx context.Context, response *http.Response) *Failure {
 	r.answer.Status = response.StatusCode
 	if response.StatusCode != http.StatusOK {
@@ -69,7 +69,7 @@ func (r *responseReader) readNonStreaming(body io.Reader) error {
 	return r.handleMessage(text)
 }
 
-// handleMessage handles one JSON object.
+// handleMessage adds one JSON object to the answer, and reports new tokens to Request.Tokens.
 func (r *responseReader) handleMessage(text []byte) error {
 	atMs, chunksBefore := r.now(), len(r.answer.Chunks)
 	if err := cmp.Or(r.chunk.parse(text), r.chunk.addCompletion(len(r.answer.IDs))); err != nil {

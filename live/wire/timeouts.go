@@ -16,7 +16,8 @@ var (
 	errTimedOut = errors.New("the call took more than")
 )
 
-// withTimeouts applies the total and stall timeouts to ctx. The caller must call stop.
+// withTimeouts applies the total and stall timeouts to ctx. The caller must touch stallWatch whenever bytes arrive, and
+// call stop at the end.
 func (c *Client) withTimeouts(ctx context.Context) (limited context.Context, stallWatch *watchdog, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	total := newWatchdog(c.options.Timeout, func() {
@@ -32,8 +33,8 @@ func (c *Client) withTimeouts(ctx context.Context) (limited context.Context, sta
 	}
 }
 
-// watchdog calls expire if it is not touched within its limit. A touch only stores the time, which
-// the timer checks when it fires.
+// watchdog calls a function if it is not touched within a time limit. A touch only stores the time, which the timer
+// checks when it fires.
 type watchdog struct {
 	timer       *time.Timer // nil: there is no limit
 	startedAt   time.Time

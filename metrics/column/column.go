@@ -19,7 +19,7 @@ type Column struct {
 // weightRun is the weight of n consecutive samples.
 type weightRun struct{ n, weight int64 }
 
-// spilledPage locates PageLen samples in the file, followed by their runs.
+// spilledPage locates PageLen samples in the file, followed by their weight runs.
 type spilledPage struct {
 	offset  int64
 	numRuns int
@@ -48,7 +48,7 @@ func (c *Column) Add(v float64) error {
 	return c.recordWeight(1, 1)
 }
 
-// AddEqual adds samples that count weight times each, weight > 0.
+// AddEqual adds samples that all have the same weight, which must be positive.
 func (c *Column) AddEqual(values []float64, weight int64) error {
 	if len(values) == 0 {
 		return nil
@@ -59,7 +59,7 @@ func (c *Column) AddEqual(values []float64, weight int64) error {
 		lo, hi = values[0], values[0]
 	}
 	for _, v := range values {
-		if v <= lo || v >= hi { // min and max order -0 before 0, as keys do
+		if v <= lo || v >= hi { // min and max order -0 before 0, as sortKey does
 			lo, hi = min(lo, v), max(hi, v)
 		}
 	}
@@ -109,8 +109,8 @@ func (c *Column) recordWeight(n int, weight int64) error {
 	return nil
 }
 
-// Values calls visit for all samples, in the order in which they were added, in
-// pieces of equal weight. visit must not keep or change them.
+// Values calls visit for all samples, in the order in which they were added, in slices whose samples have the same
+// weight. visit must not keep or change the slices.
 func (c *Column) Values(visit func(values []float64, weight int64)) error {
 	return c.visitValues(new(pageBuffer), visit)
 }

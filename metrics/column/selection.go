@@ -21,9 +21,7 @@ func AtRanks(ranks []int64, columns ...*Column) ([]float64, error) {
 		s.maxGathered = int64(c.spill.pageLen)
 		numSamples += len(c.pages)*c.spill.pageLen + len(c.values)
 		if c.totalWeight > 0 {
-			fullRange.lo, fullRange.hi =
-				min(fullRange.lo, sortKey(c.min)),
-				max(fullRange.hi, sortKey(c.max))
+			fullRange.lo, fullRange.hi = min(fullRange.lo, sortKey(c.min)), max(fullRange.hi, sortKey(c.max))
 		}
 	}
 
@@ -33,9 +31,7 @@ func AtRanks(ranks []int64, columns ...*Column) ([]float64, error) {
 	for i, r := range ranks {
 		fullRange.queries = append(fullRange.queries, rankQuery{r, i})
 	}
-	slices.SortFunc(fullRange.queries, func(a, b rankQuery) int {
-		return cmp.Compare(a.rank, b.rank)
-	})
+	slices.SortFunc(fullRange.queries, func(a, b rankQuery) int { return cmp.Compare(a.rank, b.rank) })
 
 	for pending := s.scheduleInterval(nil, fullRange, false); len(pending) > 0; pending = s.narrow(pending) {
 		if err := s.scan(pending); err != nil {
@@ -45,15 +41,15 @@ func AtRanks(ranks []int64, columns ...*Column) ([]float64, error) {
 	return s.results, nil
 }
 
-// One counting pass decides up to maxBinBits bits of a key; few samples get fewer bins. Later passes
-// count several intervals at once.
+// A counting pass resolves from minBinBits to maxBinBits bits of a key, depending on the number of samples. Passes
+// after the first count several intervals at once, and so resolve at most laterBinBits.
 const (
 	minBinBits   = 6
 	maxBinBits   = 14
 	laterBinBits = 11
 )
 
-// radixSelection is one call of AtRanks.
+// radixSelection holds the state of one call of AtRanks.
 type radixSelection struct {
 	columns     []*Column
 	results     []float64
@@ -68,13 +64,13 @@ type keyInterval struct {
 	lo, hi  uint64
 	queries []rankQuery
 
-	// A pass counts its samples in bins of 1<<shift keys. Without bins, it gathers them.
+	// A pass counts the interval's samples in bins of 1<<shift keys each. If bins is nil, it gathers them in samples
+	// instead.
 	bins    []bin
 	shift   uint8
 	samples []weightedSample
 }
 
-// rankQuery is a rank and the index of its result.
 type rankQuery struct {
 	rank        int64
 	resultIndex int
@@ -83,7 +79,8 @@ type rankQuery struct {
 // bin counts the samples of a range of keys.
 type bin struct{ samples, weight int64 }
 
-// scheduleInterval adds an interval to those of the next pass, unless its ranks are resolved without one.
+// scheduleInterval appends an interval to pending for the next pass, which either gathers or counts its samples. An
+// interval of a single key is answered at once instead, and one without queries is dropped.
 func (s *radixSelection) scheduleInterval(pending []keyInterval, iv keyInterval, gathers bool) []keyInterval {
 	if iv.lo == iv.hi || len(iv.queries) == 0 {
 		for _, query := range iv.queries {
@@ -99,8 +96,8 @@ func (s *radixSelection) scheduleInterval(pending []keyInterval, iv keyInterval,
 	return append(pending, iv)
 }
 
-// scan makes one pass over all samples for ascending intervals. Consecutive samples mostly lie in the
-// same interval, or between the same two.
+// scan makes one pass over all samples and hands each to its interval. pending must be in ascending order. It works on
+// runs of samples, because consecutive ones mostly lie in the same interval, or between the same two.
 func (s *radixSelection) scan(pending []keyInterval) error {
 	return s.visitValues(func(values []float64, weight int64) {
 		for len(values) > 0 {
@@ -127,8 +124,9 @@ func (s *radixSelection) scan(pending []keyInterval) error {
 	})
 }
 
-// countLeading counts the leading values that have keys from lo to hi and the sign of the first value, whose key must
-// be in that range. The keys of one sign are a range of bit patterns, so no other key has to be computed.
+// countLeading counts the leading values whose keys are in [lo, hi] and whose sign is that of values[0]. The key of
+// values[0] must be in that range. Within one sign, a range of keys is a range of raw bit patterns, so the loop need
+// not compute keys.
 func countLeading(values []float64, lo, hi uint64) int {
 	if math.Signbit(values[0]) {
 		lo, hi = ^min(hi, 1<<63-1), ^lo
@@ -146,7 +144,8 @@ func countLeading(values []float64, lo, hi uint64) int {
 	return len(values)
 }
 
-// consume counts or gathers leading values that lie in the interval, as the first does, and returns their number.
+// consume counts or gathers a prefix of values that lies in the interval, and returns its length. values[0] must lie in
+// the interval.
 func (iv *keyInterval) consume(values []float64, weight int64) (n int) {
 	if iv.bins == nil {
 		n = countLeading(values, iv.lo, iv.hi)
@@ -162,7 +161,9 @@ func (iv *keyInterval) consume(values []float64, weight int64) (n int) {
 	shift := iv.shift % 64
 	for n < len(values) && sortKey(values[n])-firstKey <= span {
 		i, numInBin := (sortKey(values[n])-firstKey)>>shift, 1
-		if n+3 < len(values) && (sortKey(values[n+3])-firstKey)>>shift == i { // probably a run, which is faster to count at once
+
+		// If a value a little further on is in the same bin, this is probably a run, which is faster to count at once.
+		if n+3 < len(values) && (sortKey(values[n+3])-firstKey)>>shift == i {
 			lo, hi := iv.binKeys(i)
 			numInBin = countLeading(values[n:], lo, hi)
 		}
@@ -179,8 +180,9 @@ func (iv *keyInterval) binKeys(bin uint64) (lo, hi uint64) {
 	return iv.lo + bin<<iv.shift, iv.lo + min(iv.hi-iv.lo, (bin+1)<<iv.shift-1)
 }
 
-// narrow resolves the ranks of the intervals that a pass has gathered. It returns the bins of the others
-// that hold wanted ranks. Together, those to be gathered hold at most s.maxGathered samples.
+// narrow answers the queries of the intervals whose samples were gathered. For the counted intervals, it returns the
+// bins that hold a wanted rank as the intervals of the next pass. That pass gathers at most s.maxGathered samples in
+// total.
 func (s *radixSelection) narrow(scanned []keyInterval) (pending []keyInterval) {
 	room := s.maxGathered
 	s.bitsPerPass = min(s.bitsPerPass, laterBinBits)
@@ -215,13 +217,12 @@ func (s *radixSelection) narrow(scanned []keyInterval) (pending []keyInterval) {
 	return pending
 }
 
-// weightedSample is a value that counts weight times.
 type weightedSample struct {
 	value  float64
 	weight int64
 }
 
-// resolveRanks resolves the ranks of an interval from all its samples.
+// resolveRanks answers an interval's queries by sorting its gathered samples.
 func (s *radixSelection) resolveRanks(samples []weightedSample, queries []rankQuery) {
 	slices.SortFunc(samples, func(a, b weightedSample) int {
 		return cmp.Compare(sortKey(a.value), sortKey(b.value))
@@ -252,7 +253,7 @@ func sortKey(v float64) uint64 {
 	return b ^ (uint64(int64(b)>>63) | 1<<63)
 }
 
-// valueOfKey returns the float of a key.
+// valueOfKey is the inverse of sortKey.
 func valueOfKey(k uint64) float64 {
 	return math.Float64frombits(k ^ (uint64(int64(^k)>>63) | 1<<63))
 }

@@ -80,8 +80,5 @@ func (s *Spill) open() error {
 // rawBytes returns the raw bytes of a non-empty slice. Only this process reads the file, so byte
 // order does not matter.
 func rawBytes[T float64 | weightRun](items []T) []byte {
-	return unsafe.Slice(
-		(*byte)(unsafe.Pointer(&items[0])),
-		len(items)*int(unsafe.Sizeof(items[0])),
-	)
+	return unsafe.Slice((*byte)(unsafe.Pointer(&items[0])), len(items)*int(unsafe.Sizeof(items[0])))
 }

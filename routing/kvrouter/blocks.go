@@ -16,7 +16,7 @@ type blockTree struct {
 	freeNodes []*blockNode
 }
 
-// childKey leads from a node, nil for the root, to the child whose first block has that hash.
+// childKey identifies a node by its parent, which is nil for the root, and the hash of its first block.
 type childKey struct {
 	parent    *blockNode
 	firstHash uint64
@@ -38,8 +38,8 @@ type holder struct {
 
 func newBlockTree() blockTree { return blockTree{children: map[childKey]*blockNode{}} }
 
-// child returns the child of parent in which a prompt continues at the given block, or nil, and the first block that
-// does not match that child.
+// child returns the child of parent in which a prompt continues at the given block, or nil if there is none. end is the
+// index of the first block after the match.
 func (t *blockTree) child(parent *blockNode, hashes token.Packed, block int) (node *blockNode, end int) {
 	node = t.children[childKey{parent, hashes.At(block)}]
 	if node == nil {
@@ -48,8 +48,8 @@ func (t *blockTree) child(parent *blockNode, hashes token.Packed, block int) (no
 	return node, hashes.Mismatch(node.hashes, block, min(hashes.Len(), node.hi))
 }
 
-// countSharedBlocks sets each rank's sharedBlocks to the number of the prompt's leading blocks that the rank holds,
-// unless it holds none.
+// countSharedBlocks sets each rank's sharedBlocks to the number of the prompt's leading blocks that the rank holds. It
+// does not touch ranks that hold none, so the caller must zero the counts first.
 func (t *blockTree) countSharedBlocks(hashes token.Packed) {
 	var node *blockNode
 	for depth := 0; depth < hashes.Len(); {
@@ -87,7 +87,7 @@ func (t *blockTree) addPrompt(hashes token.Packed, load *rankLoad) (last *blockN
 	return last
 }
 
-// removePrompt undoes the call of addPrompt that returned node, from there up to the root.
+// removePrompt undoes the call of addPrompt that returned node.
 func (t *blockTree) removePrompt(node *blockNode, load *rankLoad) {
 	for ; node != nil; node = node.parent {
 		i := node.holderIndex(load)
@@ -116,8 +116,8 @@ func (t *blockTree) addNode(parent *blockNode, hashes token.Packed, lo, hi int) 
 	return node
 }
 
-// split moves the blocks of node before the given one into a new parent, which it returns. Requests and
-// children that refer to the end of node stay valid.
+// split moves the blocks [node.lo, block) into a new parent of node, which it returns. Requests and children that refer
+// to the end of node stay valid.
 func (t *blockTree) split(node *blockNode, block int) *blockNode {
 	head := t.addNode(node.parent, node.hashes, node.lo, block)
 	head.holders = append(head.holders, node.holders...)

@@ -77,7 +77,7 @@ func (c *classQueue) canAffordNext() bool {
 	return len(c.waiting) > 0 && c.waiting[0].cost <= c.deficit
 }
 
-// requestHeap is a heap of waiting requests.
+// requestHeap orders waiting requests by highest strict priority, then highest score, then earliest arrival.
 type requestHeap []*request
 
 func (h requestHeap) Len() int { return len(h) }

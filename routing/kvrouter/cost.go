@@ -37,8 +37,8 @@ func (k *router) chooseTarget(req *request, nowMs float64) (*rankLoad, string) {
 	return candidates[k.lowestCostIndex()], "lowest_cost"
 }
 
-// costTerms returns the cost terms of a target. prefillTokens is its prefill load, and minPrefillTokens is the minimum
-// over all candidates.
+// costTerms returns the parts of the cost of placing req on a rank. prefillTokens is the rank's prefill load, and
+// minPrefillTokens is the lowest prefill load of any candidate.
 func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefillTokens int64) routing.Terms {
 	blockSize := int64(k.env.BlockSize)
 	terms := routing.Terms{PrefillTokens: prefillTokens, Requests: load.activeRequests}
@@ -46,7 +46,8 @@ func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefi
 		terms.PrefillBlocks = float64(prefillTokens+req.promptTokens) / float64(blockSize)
 	}
 	if k.TrackActiveBlocks {
-		terms.DecodeBlocks = load.activeBlocks + req.promptTokens/blockSize - load.sharedBlocks // the rank's active blocks, plus the prompt's new ones
+		// Count the rank's active blocks, plus the blocks that the prompt would add.
+		terms.DecodeBlocks = load.activeBlocks + req.promptTokens/blockSize - load.sharedBlocks
 	}
 	if k.OverlapScoreCredit > 0 {
 		terms.Overlap = req.overlapOn(load)
@@ -86,7 +87,7 @@ func (k *router) lowestCostIndex() int {
 	return best
 }
 
-// sampleByCost draws an index from the softmax of −cost ÷ (range of costs × temperature).
+// sampleByCost draws an index from the softmax of −cost ÷ (range of costs × temperature). It overwrites k.costs.
 func (k *router) sampleByCost() int {
 	low, high := slices.Min(k.costs), slices.Max(k.costs)
 	for i, cost := range k.costs {

@@ -23,7 +23,7 @@ type queueEntry struct {
 	class              *classQueue // nil: not queued
 	heapIndex          int         // in the class's heap
 	arrivalOrder       int64       // breaks ties
-	strictPriority     int32       // goes before the score
+	strictPriority     int32       // takes precedence over the score
 	score              float64     // see [classQueue.score]
 	cost, cachedTokens int64       // uncached and cached prompt tokens, on arrival
 }
@@ -65,8 +65,8 @@ func (q *admissionQueue) remove(req *request) {
 }
 
 // pop dequeues the next request from the classes that have room, or returns nil. A class whose deficit does not cover
-// its first request gets one quantum. If no class can afford its request even then, pop adds at once as many rounds of
-// quanta as the first class to afford one needs, instead of looping.
+// its first request gets one quantum. If no class can afford its request even then, pop computes how many more rounds
+// it takes until one can, and adds the quanta of all those rounds at once.
 func (q *admissionQueue) pop(hasRoom func(*classQueue) bool) *request {
 	q.underfunded = q.underfunded[:0]
 	rounds := int64(math.MaxInt64)

@@ -71,7 +71,7 @@ type request struct {
 	promptTokens    int64
 	prompt          *token.Seq
 	overlap         []int32 // by target: the prompt's leading blocks in its GPU cache, at arrival
-	overlapWithHost []int32 // the same with the blocks that follow in host memory; empty without it
+	overlapWithHost []int32 // overlap plus the blocks that follow in host memory; empty if that is not counted
 	decision        *routing.Decision
 	queueEntry      // while it is queued
 	requestLoad     // once it is placed
@@ -116,7 +116,8 @@ func (k *router) Needs() routing.Needs {
 }
 
 // sharesBlocks reports whether a block that several active requests share counts once.
-func (k *router) sharesBlocks() bool      { return k.TrackActiveBlocks && k.AssumeKVReuse }
+func (k *router) sharesBlocks() bool { return k.TrackActiveBlocks && k.AssumeKVReuse }
+
 func (k *router) prefillLoadDecays() bool { return k.PrefillLoadModel == "latency" }
 
 // KVEvents implements [routing.Subscriber].
@@ -188,7 +189,6 @@ func (k *router) newRequest(r *routing.Request, v routing.View) *request {
 	return req
 }
 
-// popOrNew pops a value from a free list, or allocates one.
 func popOrNew[T any](freeList *[]*T) *T {
 	n := len(*freeList)
 	if n == 0 {
@@ -199,7 +199,7 @@ func popOrNew[T any](freeList *[]*T) *T {
 	return v
 }
 
-// removeRequest removes a request from the queue or from its rank.
+// removeRequest takes a request out of the queue or off its rank, and recycles req, which must not be used again.
 func (k *router) removeRequest(req *request, nowMs float64) {
 	if req.class != nil {
 		k.queue.remove(req)
@@ -303,9 +303,7 @@ func (k *router) rankLoadFor(worker, rank, target int32) *rankLoad {
 // Settled implements [routing.Placement]: it admits queued requests while there is room.
 func (k *router) Settled(nowMs float64, released []routing.Choice) []routing.Choice {
 	for k.queue.numWaiting > 0 {
-		req := k.queue.pop(func(c *classQueue) bool {
-			return k.hasRoom(c, c.waiting[0], nowMs)
-		})
+		req := k.queue.pop(func(c *classQueue) bool { return k.hasRoom(c, c.waiting[0], nowMs) })
 		if req == nil {
 			break
 		}

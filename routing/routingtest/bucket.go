@@ -2,7 +2,7 @@ package routingtest
 
 import "github.com/reprise-sim/reprise/routing"
 
-// Bucket is a bucket as a global router sees it.
+// Bucket is a fake [routing.BucketView]. The field Is holds its static settings, and Has its current counts.
 type Bucket struct {
 	Is     routing.Bucket
 	Has    routing.Counts

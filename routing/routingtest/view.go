@@ -8,21 +8,21 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// View is a bucket of len(Loads) targets. All other fields are optional.
+// View is a fake [routing.View] of len(Loads) targets. All other fields are optional.
 type View struct {
 	Loads []engine.Load // by target
 	Away  []int         // targets that take no requests
 
-	Block     int         // tokens of a KV block; 0: 64
+	Block     int         // tokens in a KV block; defaults to 64
 	BlockKeys []token.Key // keys of the prompt's full blocks
 	Prefixes  []int32     // cached prompt blocks per target, according to the meta store
-	Known     int32       // cached prompt blocks across targets; raised to the maximum of Prefixes
+	Known     int32       // what Predicted returns, unless an entry of Prefixes is larger
 	Held      []int       // resident prompt tokens per target
 
 	Price func(tokens int64) float64 // prefill time, ms; nil: unknown
 	Fetch func(blocks int32) float64 // fetch time, ms; nil: remote fetch is off
 
-	Asked []int // probed targets, in order
+	Asked []int // the targets for which Resident was called, in order
 }
 
 var _ routing.View = (*View)(nil)

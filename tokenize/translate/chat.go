@@ -13,7 +13,9 @@ type chatMessage struct {
 	Reasoning *string    `json:"reasoning,omitempty"`
 	Content   any        `json:"content,omitempty"` // a string or a list of parts
 	Calls     []toolCall `json:"tool_calls,omitempty"`
-	Answers   string     `json:"tool_call_id,omitempty"`
+
+	// Answers is the id of the tool call whose result this message holds.
+	Answers string `json:"tool_call_id,omitempty"`
 }
 
 type toolCall struct {
@@ -108,7 +110,6 @@ func mustMarshal(v any) json.RawMessage {
 	return bytes.TrimSpace(b.Bytes())
 }
 
-// joinTexts maps list to strings and joins them.
 func joinTexts[T any](list []T, separator string, text func(*T) string) string {
 	texts := make([]string, len(list))
 	for i := range list {

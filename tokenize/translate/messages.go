@@ -142,11 +142,8 @@ func (m *message) toChatMessages() (messages []chatMessage, err error) {
 			converted.Reasoning = &thoughts
 		case b.Type == "redacted_thinking": // encrypted; ignored
 		case b.Type == "tool_use":
-			converted.Calls = append(converted.Calls, toolCall{
-				b.ID,
-				"function",
-				functionCall{b.Name, argumentsJSON(b.Input)},
-			})
+			converted.Calls = append(converted.Calls,
+				toolCall{b.ID, "function", functionCall{b.Name, argumentsJSON(b.Input)}})
 		case b.Type == "tool_result" && m.Role == "user":
 			text, err := b.resultText()
 			if err != nil {
@@ -174,7 +171,6 @@ func (m *message) toChatMessages() (messages []chatMessage, err error) {
 	return append(messages, converted), nil
 }
 
-// resultText returns the text of a tool's result.
 func (b *block) resultText() (string, error) {
 	if b.Content.text != nil {
 		return *b.Content.text, nil

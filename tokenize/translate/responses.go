@@ -69,7 +69,8 @@ func (r *Responses) Chat() (*Chat, error) {
 	return newChat(messages, tools, r.Arguments, r.Reasoning.Effort), nil
 }
 
-// merge merges the assistant message next into the receiver and reports whether that was possible.
+// merge folds next into m if both are assistant messages and nothing in m would be overwritten. Otherwise it returns
+// false.
 func (m *chatMessage) merge(next *chatMessage) bool {
 	switch {
 	case m.Role != "assistant" || next.Role != "assistant":
@@ -86,7 +87,6 @@ func (m *chatMessage) merge(next *chatMessage) bool {
 	return true
 }
 
-// toChatMessage converts an item to a chat message.
 func (it *item) toChatMessage() (msg chatMessage, err error) {
 	switch it.Type {
 	case "", "message":
@@ -103,7 +103,7 @@ func (it *item) toChatMessage() (msg chatMessage, err error) {
 			return msg, errors.New("encrypted_content is not supported")
 		}
 
-		// The first part of the content is the reasoning, or else that of the summary.
+		// Take the reasoning from the first part of the content, or else from the first part of the summary.
 		thoughts := ""
 		for _, parts := range [][]textPart{it.Summary, it.Content.list} {
 			if len(parts) > 0 {
@@ -114,11 +114,7 @@ func (it *item) toChatMessage() (msg chatMessage, err error) {
 	case "function_call":
 		msg = toolCallMessage(it.CallID, qualifiedName(it.Namespace, it.Name), it.Arguments)
 	case "custom_tool_call":
-		msg = toolCallMessage(
-			it.CallID,
-			it.Name,
-			string(mustMarshal(map[string]string{"input": it.Input})),
-		)
+		msg = toolCallMessage(it.CallID, it.Name, string(mustMarshal(map[string]string{"input": it.Input})))
 	case "function_call_output", "custom_tool_call_output":
 		msg = chatMessage{Role: "tool", Answers: it.CallID}
 		msg.Content, err = convertContent(&it.Output)
@@ -184,10 +180,8 @@ func appendTools(list []chatTool, namespace string, tools []responsesTool) ([]ch
 			return nil, fieldError("tools", ": the custom tool %s has a grammar as its format, which is not supported",
 				t.Name)
 		case t.Type == "custom" && namespace == "":
-			list = append(list, chatTool{
-				"function",
-				functionDefinition{name, t.Description, json.RawMessage(freeformSchema), nil},
-			})
+			list = append(list,
+				chatTool{"function", functionDefinition{name, t.Description, json.RawMessage(freeformSchema), nil}})
 		case t.Type == "function":
 			list = append(list, chatTool{"function", functionDefinition{name, t.Description, t.Parameters, t.Strict}})
 		}
@@ -195,7 +189,7 @@ func appendTools(list []chatTool, namespace string, tools []responsesTool) ([]ch
 	return list, nil
 }
 
-// qualifiedName returns the qualified tool name that the model sees.
+// qualifiedName returns a tool's name as the model sees it.
 func qualifiedName(namespace, name string) string {
 	if namespace == "" {
 		return name

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Along wraps dst so that writing a task also copies its expert ids from from to a new file at path.
-// Closing the result closes from.
+// Along wraps dst so that writing a task also copies its expert ids from source to a new file at path. Closing the
+// result closes source.
 func Along(dst trace.Sink, path string, source *File) (trace.Sink, error) {
 	writer, err := Create(filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path)))
 	if err != nil {
@@ -48,7 +48,8 @@ func (s *copyingSink) Write(t *trace.Task) error {
 	return s.Sink.Write(t)
 }
 
-// Close commits both files or neither. Earlier ones stay until both are complete.
+// Close completes the expert file under a temporary name, commits the trace, and then renames the expert file. Existing
+// files at both paths thus stay until the new ones are complete.
 func (s *copyingSink) Close() error {
 	if err := errors.Join(s.writer.Close(), s.source.Close()); err != nil {
 		return errors.Join(err, s.Sink.Abort())

@@ -15,9 +15,9 @@ type Chunk struct {
 	Outputs int    // output tokens received up to and including this chunk; 0 if unknown
 }
 
-// Join builds a call's table from its response chunks. Chunks normally cover consecutive positions,
-// starting at first. If the row count does not match the call, because chunks are missing or overlap,
-// each chunk is placed by its Outputs instead. prompt is the prompt length, or negative if unknown.
+// Join builds a call's table from its response chunks. Chunks normally cover consecutive positions, starting at
+// firstPosition. If the row count does not match the call, because chunks are missing or overlap, each chunk is placed
+// by its Outputs instead. promptLen is negative if unknown.
 func Join(chunks []Chunk, firstPosition, promptLen int) (*Table, error) {
 	if len(chunks) == 0 {
 		return nil, errors.New("the response has no expert ids")
@@ -40,11 +40,8 @@ func Join(chunks []Chunk, firstPosition, promptLen int) (*Table, error) {
 	}
 
 	// The rows match if they cover the prompt and the output, with or without its last token.
-	if numOutputs := chunks[len(chunks)-1].Outputs; len(chunks) > 1 &&
-		promptLen > 0 &&
-		numOutputs > 0 &&
-		rows != promptLen+numOutputs-1 &&
-		rows != promptLen+numOutputs {
+	if numOutputs := chunks[len(chunks)-1].Outputs; len(chunks) > 1 && promptLen > 0 && numOutputs > 0 &&
+		rows != promptLen+numOutputs-1 && rows != promptLen+numOutputs {
 		for i, c := range chunks {
 			ends[i] = max(parts[i].Rows, promptLen+c.Outputs-1)
 		}

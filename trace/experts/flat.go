@@ -17,8 +17,7 @@ func DecodeFlat(text string, rows, topK int) (*Table, error) {
 
 	count := len(data) / width
 	hasWholeIDs := len(data) > 0 && len(data)%width == 0
-	if rows <= 0 || topK < 0 || !hasWholeIDs ||
-		count%rows != 0 || count/rows%max(1, topK) != 0 {
+	if rows <= 0 || topK < 0 || !hasWholeIDs || count%rows != 0 || count/rows%max(1, topK) != 0 {
 		return nil, fmt.Errorf("%d bytes of expert ids do not divide into %d positions with whole layers",
 			len(data), rows)
 	}

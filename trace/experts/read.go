@@ -98,7 +98,7 @@ func decompress(f *os.File) (*os.File, error) {
 	return t, nil
 }
 
-// readHeader reads the header of a file of size bytes.
+// readHeader returns the tables of a safetensors file by key. size is the length of the file in bytes.
 func readHeader(path string, r io.ReaderAt, size int64) (map[string]storedTable, error) {
 	var length [8]byte
 	if _, err := r.ReadAt(length[:], 0); err != nil {
@@ -155,11 +155,8 @@ func parseTensor(text []byte, dataBytes int64) (entry tensorEntry, err error) {
 	}
 
 	if from, to := entry.Offsets[0], entry.Offsets[1]; from < 0 || to > dataBytes || to-from != size {
-		return entry, usererr.Invalid(
-			"data_offsets",
-			entry.Offsets,
-			fmt.Sprintf("a range of %d bytes within the file's %d", size, dataBytes),
-		)
+		return entry, usererr.Invalid("data_offsets", entry.Offsets,
+			fmt.Sprintf("a range of %d bytes within the file's %d", size, dataBytes))
 	}
 	return entry, nil
 }

@@ -80,8 +80,8 @@ func (t *Table) isRowKnown(row int) bool {
 	return !slices.Contains(t.Row(row), Hole)
 }
 
-// Fill copies ids from src into the holes of t below row upTo. Row 0 of src maps to row at, which may be
-// negative.
+// Fill copies ids from src into the holes in the first upTo rows of t. Row i of src maps to row i + offset of t, and
+// offset may be negative.
 func (t *Table) Fill(src *Table, offset, upTo int) error {
 	if err := t.checkSameShape(src); err != nil {
 		return err

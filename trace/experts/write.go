@@ -65,7 +65,7 @@ type Writer struct {
 	buf      *bufio.Writer
 	size     int64
 	tensors  map[string]tensorEntry
-	shape    *Table // shared by all tables
+	shape    *Table // the Layers and TopK that all tables must have
 }
 
 // Create starts a file. A path that ends in .zst is compressed.
@@ -115,11 +115,7 @@ func (w *Writer) Add(key string, table *Table) error {
 	}
 
 	end := w.size + int64(len(table.IDs)*width)
-	w.tensors[key] = tensorEntry{
-		dtype,
-		[]int{table.Rows, table.Layers, table.TopK},
-		[2]int64{w.size, end},
-	}
+	w.tensors[key] = tensorEntry{dtype, []int{table.Rows, table.Layers, table.TopK}, [2]int64{w.size, end}}
 	w.size = end
 	if w.buf.Available() < 1<<12 {
 		return w.buf.Flush()
@@ -167,7 +163,8 @@ func (w *Writer) copyTo(out *os.File) error {
 	if _, err := w.tempFile.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	if err := pack(out, io.MultiReader(strings.NewReader(head), w.tempFile), strings.HasSuffix(w.path, zstdSuffix)); err != nil {
+	if err := pack(out, io.MultiReader(strings.NewReader(head), w.tempFile),
+		strings.HasSuffix(w.path, zstdSuffix)); err != nil {
 		return err
 	}
 	return out.Sync()
@@ -184,8 +181,7 @@ func (w *Writer) header() (string, error) {
 		return "", err
 	}
 	pad := strings.Repeat(" ", (8-len(text)%8)%8)
-	return string(binary.LittleEndian.AppendUint64(nil, uint64(len(text)+len(pad)))) +
-		string(text) + pad, nil
+	return string(binary.LittleEndian.AppendUint64(nil, uint64(len(text)+len(pad)))) + string(text) + pad, nil
 }
 
 // pack copies src to dst, optionally compressing it.

@@ -28,7 +28,8 @@ func init() {
 }
 
 func isClaude(fields *leadingFields) bool {
-	return fields.has("type", "isSidechain") || fields.has("type", "sessionId", "uuid", "message", ".role") ||
+	return fields.has("type", "isSidechain") ||
+		fields.has("type", "sessionId", "uuid", "message", ".role") ||
 		(slices.Contains(agentlog.ClaudeBookkeeping, fields.topLevel["type"]) &&
 			fields.has("sessionId|leafUuid|snapshot"))
 }
@@ -43,9 +44,9 @@ func isAgentLog(in *trace.Input) bool {
 	return isClaude(fields) || isCodex(fields)
 }
 
-// openAgentFolders opens folders of session logs without the indexes, settings and saved tool results
-// that agents keep beside them: the .json files and the files of no known format. It returns nil if the
-// folders hold no logs or nothing else. userPaths are the paths that the user named.
+// openAgentFolders opens folders of session logs without their side files: the indexes, settings and saved tool results
+// that agents keep there, which are .json files or have no known format. It returns nil if the folders hold no logs or
+// no side files. A file in userPaths, which the user named, is never skipped.
 func openAgentFolders(inputs []*trace.Input, userPaths []string, o Options) (trace.Trace, error) {
 	if !slices.ContainsFunc(inputs, isAgentLog) {
 		return nil, nil

@@ -15,14 +15,14 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// Files with fewer lines and bytes than these may be equal by chance, as two that hold only a header are.
+// Files below both of these limits may be equal by chance, such as two files that hold only a header.
 const (
 	minCopyLines = 3
 	minCopyBytes = 4096
 )
 
-// withoutCopies leaves out each file of a folder that has the text of an earlier one, as a.csv.gz beside
-// a.csv may. It keeps those in userPaths, which the user named. The note is empty if there are no copies.
+// withoutCopies leaves out each file of a folder that has the same text as an earlier one, such as a.csv.gz next to
+// a.csv. It keeps the files in userPaths, which the user named. The note is empty if there are no copies.
 func withoutCopies(inputs []*trace.Input, userPaths []string) (distinct []*trace.Input, note trace.Note) {
 	if len(inputs) == len(userPaths) { // no folder with several files
 		return inputs, trace.Note{}
@@ -30,7 +30,7 @@ func withoutCopies(inputs []*trace.Input, userPaths []string) (distinct []*trace
 
 	type headKey struct {
 		head       uint64
-		partitions string // under another NAME=VALUE, the same text means other rows
+		partitions string // equal files in different NAME=VALUE folders are not copies
 	}
 
 	seed := maphash.MakeSeed()

@@ -18,9 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
-// detectFormat detects an input's format. It returns nil for empty input. If several formats match, one
-// that appears in the file name wins. likely is the format of the previous files, or nil; a short
-// prefix is enough to confirm it.
+// detectFormat returns nil for empty input. If several formats match, the one whose name appears in the file name wins.
+// likely is the format of the previous files, or nil; a short prefix of the file is enough to confirm it.
 func detectFormat(in *trace.Input, likely *Format) (*Format, error) {
 	head, numSkippedLines, err := in.HeadAt()
 	if err != nil || len(head) == 0 {
@@ -65,7 +64,7 @@ func matchingFormats(head []byte, fields *leadingFields) (matches []*Format) {
 		return []*Format{f}
 	}
 
-	// A benchmark's summary is no trace, although its averages have the names of token counts.
+	// A benchmark's summary is not a trace, although its averages have the names of token counts.
 	if fields.has("aiperf_version", ".avg") || fields.has("load_summary", "successes") {
 		return nil
 	}
@@ -87,7 +86,7 @@ func matchingFormats(head []byte, fields *leadingFields) (matches []*Format) {
 		return slices.DeleteFunc(slices.Clone(matches), isOverridden)
 	}
 
-	// Sniff the remaining formats. Those of tables are tried only if the file is not JSON.
+	// Sniff the remaining formats. Table formats are tried only if the file is not JSON.
 	for i := range registry {
 		f := &registry[i]
 		needsSniff := f.matchFields == nil
@@ -145,13 +144,13 @@ var nonTraces = []struct{ pattern, is, remedy string }{
 		"Extract the list, as with jq .data, and name that file."},
 }
 
-// Remedies for a file that is no trace.
+// Remedies for a file that is not a trace.
 const (
 	requestLogRemedy  = "Name a file that has a row for each request, with its input and output tokens."
 	listFormatsRemedy = "List the known formats: reprise catalog formats"
 )
 
-// explainUnknownFormat explains why a file matches no format. head begins at firstLine.
+// explainUnknownFormat returns the most specific error for a file that matches no format. head begins at firstLine.
 func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadingFields) *usererr.Error {
 	for _, other := range nonTraces {
 		if regexp.MustCompile(other.pattern).Match(head[:min(len(head), 4096)]) {
@@ -168,7 +167,7 @@ func explainUnknownFormat(file string, firstLine int, head []byte, fields *leadi
 
 	message := usererr.New("the file has no known format").At(file)
 
-	// Suggest a format of which only one required field is missing, unless that is its most distinctive one.
+	// Suggest a format if the file lacks just one of its required fields, and has the most distinctive one.
 	for _, f := range registry {
 		if missing := fields.missing(f.Needs); len(missing) == 1 && len(f.Needs) > 1 && missing[0] != f.Needs[0] {
 			field := strings.NewReplacer("|", " or ", ".", "").Replace(missing[0])

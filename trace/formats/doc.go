@@ -69,9 +69,10 @@
 // instance and cached_tokens of the server that answered. An output with one id in hash_ids has that
 // block's content, which prompts of other tasks may repeat.
 //
-// The field messages holds the first keep messages of the call that it extends, then messages (or prompt),
-// then reply. hidden_reasoning counts the tokens of reasoning whose text the reply lacks. system and tools
-// are inherited if absent, and previous resolves previous_response_id.
+// The field messages describes a conversation in three parts: keep counts the messages taken from the call that it
+// extends, messages (or prompt) holds the new ones, and reply holds the answer. hidden_reasoning counts the tokens of
+// reasoning whose text the reply lacks. system and tools are inherited if absent, and previous resolves
+// previous_response_id.
 //
 // The header may also have ids_cover, model, tokenizer, template, source, server, drafts, date, incomplete,
 // doubt and text_only. A recording's header has rows, and its last row ends with file_crc32c: the CRC-32C of all

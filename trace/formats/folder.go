@@ -19,8 +19,8 @@ import (
 
 var traceName = regexp.MustCompile(`(?i)^[^.].*\.(jsonl?|ndjson|traj|csv|tsv|parquet)(\.gz|\.zst)?$`)
 
-// versionedTables names the kinds of table by the folder of their log. Only that log says which of a
-// table's files are current.
+// versionedTables maps the name of a transaction log's folder to the kind of table. Only the transaction log says which
+// of such a table's files are current.
 var versionedTables = map[string]string{"_delta_log": "a Delta table", ".hoodie": "a Hudi table"}
 
 // isHidden reports whether a folder is hidden or temporary, by the rule of Hadoop, Spark and Arrow.
@@ -41,8 +41,8 @@ func holdsResults(folder string) bool {
 	return isStudy || (has("run.json") && has("instances.csv"))
 }
 
-// expandFolders replaces each directory by the trace files in and below it, sorted by name. It also returns the
-// hidden folders, which it skips. Results are skipped in silence, so that they do not change the next run.
+// expandFolders replaces each directory by the trace files in and below it, sorted by name. It also returns the hidden
+// folders, which it skips. Folders of results are skipped silently, so that they do not change the next run.
 func expandFolders(paths []string) (files, skipped []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() || path == "-" {
@@ -87,8 +87,8 @@ func hiddenFoldersClause(skipped []string) string {
 	return " outside hidden folders such as " + human.Printable(filepath.Base(skipped[0]))
 }
 
-// noteFolders notes the folders that were skipped, and the models in the names of folders. A request
-// log reads those as a column.
+// noteFolders adds a note if folders were skipped, and another if folder names such as model=big show that the files
+// mix several models.
 func noteFolders(t trace.Trace, skipped []string) {
 	report := t.Report()
 	if skipped != nil {
@@ -97,7 +97,7 @@ func noteFolders(t trace.Trace, skipped []string) {
 		report.AddNote(trace.Note{Text: note, Minor: true})
 	}
 
-	// Only a request log has a summary.
+	// A trace with a summary is a request log, whose reader already treats such folder names as a column.
 	if report.Summary != "" {
 		return
 	}

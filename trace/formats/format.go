@@ -30,7 +30,7 @@ type Options struct {
 	Sessions     bool   // infer conversations from block ids, in formats that support it
 	OutputTokens int    // output length of calls that have neither a response nor a limit
 
-	Rows         string // RowsPlain or RowsLogged; "" or Auto reads what each row means
+	Rows         string // RowsPlain or RowsLogged; "" or Auto interprets the rows and fills gaps
 	TimeUnit     string // one of TimeUnits; "" uses the format's or the column's
 	Sharing      string // for request logs, a sheet.Sharing constant; "" or Auto uses what the log has
 	SharedPrefix int    // for request logs, the tokens with which all prompts start
@@ -39,7 +39,7 @@ type Options struct {
 
 	Columns sheet.Columns // for request logs, the columns that the user named
 
-	timesInMs bool // the log has Mooncake's field names, and so its unit
+	timesInMs bool // the log has Mooncake's field names, so its times are in ms
 }
 
 // RowsPlain takes every row as a request with its counts as written, and by default rebuilds no
@@ -69,7 +69,7 @@ type Format struct {
 	matchFields     func(*leadingFields) bool // like Sniff, on fields collected once for all formats
 	isTable         bool                      // skip Sniff for JSON input
 	acceptedOptions optionSet
-	// dialectOf names the general format that reads this one's files in a mixed set.
+	// dialectOf names the general format that reads this format's files when they are mixed with related ones.
 	dialectOf string
 }
 
@@ -120,7 +120,7 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	return t, err
 }
 
-// detectAndOpen reads the inputs. paths are those that the user gave.
+// detectAndOpen chooses a format and opens the inputs in it. userPaths are the files and folders that the user named.
 func detectAndOpen(inputs []*trace.Input, userPaths []string, o Options) (trace.Trace, error) {
 	format, err := chooseFormat(inputs, o.Format)
 	if o.columnsImplyLog(format, err) {
@@ -208,7 +208,6 @@ func Create(format, path string, h trace.Header) (trace.Sink, error) {
 	return f.Create(path, h)
 }
 
-// formatByName looks up a format by name.
 func formatByName(name string) (*Format, error) {
 	i := slices.IndexFunc(registry, func(f Format) bool { return f.Name == name })
 	if i < 0 {

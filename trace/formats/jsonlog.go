@@ -39,8 +39,8 @@ func sniffJSONLog(head []byte) bool {
 		!slices.ContainsFunc(registry, func(f Format) bool { return f.matchFields != nil && f.matchFields(fields) })
 }
 
-// readsAsLog reports whether rows with Mooncake's field names need the reader of request logs,
-// because of another field or of an option that only it has.
+// readsAsLog reports whether rows with Mooncake's field names must be read as a request log, because they have a field,
+// or the user set an option, that only the log reader supports.
 func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	if o.Format != "" && o.Format != Auto {
 		return false
@@ -62,14 +62,12 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	return needed
 }
 
-// tryLogWithGaps reads rows with input_tokens, a name that both Mooncake's reader and gateways use, as a request log.
-// It returns nil unless they are one with gaps to fill or with failed requests. Rows with sessions are Mooncake's
-// dependent turns unless they have Unix times, and a log in any case if those are seconds. Any single row can decide
-// this, so a note says where the choice changes how the others are read.
+// tryLogWithGaps tries to read rows with input_tokens, a name that both Mooncake's reader and gateways use, as a
+// request log. It returns the log if its times are Unix seconds, or if it has gaps to fill or failed requests, and
+// otherwise nil. Rows with sessions but without Unix times always remain Mooncake's dependent turns. A single row can
+// decide the choice of reader, so the note warns if that choice changes how the other rows are read.
 func (o Options) tryLogWithGaps(inputs []*trace.Input) (t trace.Trace, note trace.Note) {
-	if withoutAuto(o.Format) != "" ||
-		withoutAuto(o.Rows) != "" ||
-		logOptions.validate(sheet.JSONName, o) != nil {
+	if withoutAuto(o.Format) != "" || withoutAuto(o.Rows) != "" || logOptions.validate(sheet.JSONName, o) != nil {
 		return nil, trace.Note{}
 	}
 
@@ -120,8 +118,8 @@ func hasSessions(t trace.Trace) bool {
 	}), errFound)
 }
 
-// columnsImplyLog reports whether the user's names of columns make the files a request log, although detection
-// found another format or failed with err. Rows with Mooncake's names are left to [Options.readsAsLog].
+// columnsImplyLog reports whether the files must be read as a request log because the user named columns, although
+// detection found another format or failed with err. Rows with Mooncake's names are left to [Options.readsAsLog].
 func (o Options) columnsImplyLog(detected *Format, err error) bool {
 	if withoutAuto(o.Format) != "" || o.Columns == (sheet.Columns{}) {
 		return false

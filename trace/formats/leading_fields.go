@@ -12,7 +12,9 @@ import (
 // leadingFields holds the field names at the start of a JSON file. One pass collects them for all formats. It
 // tolerates malformed and truncated rows.
 type leadingFields struct {
-	topLevel map[string]string // top-level fields with their first string value; any other context mode replaces WholeTurns
+	// topLevel and nested map each field to its first value that is not null, or to "" if that value is not a string. A
+	// later value replaces only [readerkit.WholeTurns], so that any other context mode is noticed.
+	topLevel map[string]string
 	nested   map[string]string
 	head     []byte
 }
@@ -37,7 +39,7 @@ func scanLeadingFields(head []byte) *leadingFields {
 	return fields
 }
 
-// withoutNumbers appends a row without its digits, points, commas and blanks.
+// withoutNumbers appends row to dst without its digits, blanks and other bytes up to '9', except quotes.
 func withoutNumbers(dst, row []byte) []byte {
 	n := len(dst)
 	dst = slices.Grow(dst, len(row))[:n+len(row)]
@@ -81,7 +83,6 @@ func (f *leadingFields) scanRow(row []byte) {
 			}
 
 			value, isKey := bytes.CutPrefix(bytes.TrimSpace(row), []byte(":"))
-			// A field keeps its first value that is not null, except that any later one replaces readerkit.WholeTurns.
 			earlier, seen := fields[string(key)]
 			isReplaceable := !seen || earlier == readerkit.WholeTurns
 			if isKey && isReplaceable && !bytes.HasPrefix(bytes.TrimSpace(value), []byte("null")) {

@@ -33,7 +33,7 @@ func init() {
 var deltaGuessNote = "later turns never repeat their session's prefix: each is appended to its history, as in AIPerf " +
 	wholePromptsAdvice.Text
 
-// guessesPrompts reports whether the user chose neither the format nor the meaning of a turn.
+// guessesPrompts reports whether the user chose neither the format nor whether rows hold whole or added prompts.
 func (o Options) guessesPrompts() bool {
 	return (o.Format == "" || o.Format == Auto) && o.forReader().Prompts == ""
 }
@@ -73,7 +73,7 @@ func openGuessedDeltas(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	return t, nil
 }
 
-// declaresMode reports whether the first rows of an input say what a turn holds.
+// declaresMode reports whether the first rows of an input state whether they hold whole or added prompts.
 func declaresMode(in *trace.Input) bool {
 	head, _ := in.Head() // format detection has reported any error
 	return scanLeadingFields(head).has("context_mode|message_mode")

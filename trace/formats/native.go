@@ -28,7 +28,8 @@ func init() {
 
 // openNative rejects options that the file's header already defines.
 func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	if err := readerkit.RejectBlockOptions(o.BlockSize, o.IDs, o.IDsCover, "the header of a native trace defines it"); err != nil {
+	if err := readerkit.RejectBlockOptions(o.BlockSize, o.IDs, o.IDsCover,
+		"the header of a native trace defines it"); err != nil {
 		return nil, err
 	}
 	t, err := trace.OpenNative(inputs)

@@ -24,7 +24,6 @@ const (
 	logOptions = optTimeUnit | optLogRules
 )
 
-// withoutAuto returns a setting with Auto replaced by "".
 func withoutAuto(value string) string {
 	if value == Auto {
 		return ""

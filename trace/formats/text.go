@@ -42,8 +42,7 @@ func init() {
 		About: "chat logs: conversations as OpenAI messages or in ShareGPT's form",
 		Looks: "rows with messages or conversations",
 		matchFields: func(fields *leadingFields) bool {
-			isConversation := fields.has("messages|conversations|conversation", ".role|.from") &&
-				!hasTokenCounts(fields)
+			isConversation := fields.has("messages|conversations|conversation", ".role|.from") && !hasTokenCounts(fields)
 			isBareList := len(fields.topLevel) == 0 && fields.has(".role", ".content")
 			return isConversation || isBareList
 		},

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// sizeRange holds the block sizes with low <= size <= high.
+// sizeRange is an inclusive range of block sizes.
 type sizeRange struct{ low, high int64 }
 
 // narrow keeps the sizes at which the tokens fill exactly fullBlocks blocks:

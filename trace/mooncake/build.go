@@ -111,7 +111,6 @@ func (r *reader) pauseBefore(request *row, lastMs float64) (ms float64, inferred
 	return request.timeMs - lastMs, true, nil
 }
 
-// fillNode fills in the node of a row.
 func (r *reader) fillNode(request *row, node *trace.Node, taskID string, turn int, slab *trace.Slab) {
 	node.ID = r.nodeID(request, turn, slab)
 	node.Session = request.sessionID
@@ -127,11 +126,8 @@ func (r *reader) fillNode(request *row, node *trace.Node, taskID string, turn in
 	if request.outputIDs != nil {
 		node.Output = slab.Seq(token.IDs(request.outputIDs))
 	}
-	if request.strictPriority != 0 ||
-		request.class != "" ||
-		request.dpRank != nil ||
-		request.images > 0 ||
-		request.imageTokens > 0 {
+	if request.strictPriority != 0 || request.class != "" || request.dpRank != nil ||
+		request.images > 0 || request.imageTokens > 0 {
 		node.Details = slab.Details()
 		node.Details.Images = request.images
 		node.Details.ImageTokens = request.imageTokens
@@ -212,7 +208,7 @@ func (r *reader) countSplitSession(rows []row) {
 	}
 }
 
-// noteClock remembers the first row on each clock.
+// noteClock remembers the first row with a relative time, and the first with a Unix time.
 func (s *readStats) noteClock(request *row) {
 	const yearMs = 365 * 86400e3
 	for i, usesClock := range [...]bool{request.timeMs < yearMs, trace.IsUnixMs(request.timeMs)} {
@@ -280,7 +276,7 @@ func (r *reader) Describe(header *trace.Header, report *trace.Report) error {
 		report.AddNote(trace.Note{Text: text, Advice: promptsAddedAdvice})
 	}
 
-	modelAdvice := readerkit.PickModel // which reads the rows as a request log
+	modelAdvice := readerkit.PickModel // picking a model reads the rows as a request log
 	if stats.withIDs > 0 || stats.numPauses > 0 {
 		modelAdvice = readerkit.SplitByModel
 	}
@@ -325,7 +321,6 @@ func warnAboutTimeUnit(report *trace.Report, withIDs bool) {
 	}
 }
 
-// formatNumber formats a number for an error message.
 func formatNumber(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 
 var (

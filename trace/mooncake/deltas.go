@@ -27,11 +27,10 @@ func (d *deltaEvidence) conclusive() bool {
 	return !d.hasCounterexample && d.numShortTurns >= minShortTurns
 }
 
-// hasWriterLayout recognizes a later turn in the layout of [Writer], which writes only whole
-// prompts. Its first release did not declare that.
+// hasWriterLayout recognizes a later turn in the layout of [Writer], which writes only whole prompts. The files of
+// Reprise's first release did not declare that their prompts are whole.
 func hasWriterLayout(line []byte) bool {
-	return (bytes.HasPrefix(line, []byte(`{"input_length":`)) ||
-		bytes.HasPrefix(line, []byte(`{"timestamp":`))) &&
+	return (bytes.HasPrefix(line, []byte(`{"input_length":`)) || bytes.HasPrefix(line, []byte(`{"timestamp":`))) &&
 		bytes.Contains(line, []byte(`],"session_id":"`))
 }
 
@@ -47,9 +46,7 @@ func (d *deltaEvidence) addSession(rows []row, order []int) {
 		if len(previous.blockIDs) > 0 && !d.hasCounterexample {
 			isFirstBlock[previous.blockIDs[0]] = true
 		}
-		if len(previous.blockIDs) > 1 &&
-			len(current.blockIDs) > 0 &&
-			previous.blockIDs[0] != current.blockIDs[0] {
+		if len(previous.blockIDs) > 1 && len(current.blockIDs) > 0 && previous.blockIDs[0] != current.blockIDs[0] {
 			d.numUnrelatedTurns++
 		}
 

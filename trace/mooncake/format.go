@@ -22,14 +22,17 @@ const DefaultBlockSize = 512
 
 // Options supply the properties that a file does not declare.
 type Options struct {
-	BlockSize int    // tokens per block; 0: DefaultBlockSize
-	IDs       string // scope of block ids; "" or "auto": trace.IDsGlobal
-	IDsCover  string // which blocks have ids; "" or "auto": trace.CoverStarted
+	BlockSize int    // tokens per block; if 0, the size that the files declare, or else DefaultBlockSize
+	IDs       string // scope of block ids; "" and "auto" mean trace.IDsGlobal
+
+	// IDsCover says which blocks have ids. With "" or "auto", it is trace.CoverFull if a file's first row says so, and
+	// otherwise trace.CoverStarted.
+	IDsCover string
 
 	// Prompts decides what happens if the turns look like deltas: "auto" returns [ErrDeltas] on clear
 	// evidence, "" only adds a note, and trace.PromptsWhole does neither.
 	Prompts string
-	// TimeUnit is the unit of timestamps and delays: s, ms, us or ns; "": ms.
+	// TimeUnit is the unit of timestamps and delays: s, ms, us or ns. The default is ms.
 	TimeUnit string
 }
 

@@ -146,7 +146,6 @@ func (r *reader) Parse(line []byte, at trace.Place, request *row, slab *trace.Sl
 	return nil
 }
 
-// parseValue reads the value of field field into request.
 func (r *reader) parseValue(field fieldSet, request *row, slab *trace.Slab) {
 	switch scanner := &r.scanner; field {
 	case timeField:
@@ -178,11 +177,8 @@ func (r *reader) parseValue(field fieldSet, request *row, slab *trace.Slab) {
 		request.dpRank = new(scanner.Count("a data-parallel rank of 0 or more"))
 	case blockSizeField:
 		if size := scanner.Count(wantTokens); int(size) != r.format.blockSize {
-			message := usererr.Invalid(
-				usererr.This,
-				size,
-				fmt.Sprintf("%d, the block size of the trace", r.format.blockSize),
-			).
+			message := usererr.Invalid(usererr.This, size,
+				fmt.Sprintf("%d, the block size of the trace", r.format.blockSize)).
 				Remedy("Give all rows the same block_size.").
 				Advise("trace.block_size", "Remove a --block-size that differs from it.")
 			scanner.Refuse("", fmt.Sprint(size), message.Expectation(), message)
@@ -194,7 +190,7 @@ func (r *reader) parseValue(field fieldSet, request *row, slab *trace.Slab) {
 	}
 }
 
-// parseTimeMs reads a time or a pause, in ms.
+// parseTimeMs reads a time or a pause in the unit of [Options.TimeUnit], and converts it to milliseconds.
 func (r *reader) parseTimeMs() float64 {
 	unitMs := r.format.unitMs
 	if unitMs == 1 {
@@ -209,7 +205,8 @@ func (r *reader) parseTimeMs() float64 {
 	return jsonrow.Micros(v * unitMs)
 }
 
-// parseExtraField handles a field that Mooncake lacks, and fails if it belongs to another format.
+// parseExtraField handles a field that [fieldForKey] does not know. It reads the image counts and the context mode,
+// rejects a field that belongs to another format, and notes any other field as unread.
 func (r *reader) parseExtraField(name string, request *row) {
 	s := &r.scanner
 	switch value := s.Raw(); name {
@@ -234,7 +231,8 @@ func (r *reader) parseExtraField(name string, request *row) {
 	}
 }
 
-// countOrUnread returns a value that is a count. Other tools put lists and names in such fields, which stay unread.
+// countOrUnread parses value as a count. Other tools put lists and names in such fields; it notes those as unread and
+// returns 0.
 func (r *reader) countOrUnread(name string, value []byte) int32 {
 	n, err := strconv.ParseUint(string(bytes.TrimSuffix(value, []byte(".0"))), 10, 31)
 	if err != nil {
@@ -252,12 +250,8 @@ func (r *reader) validate(seen fieldSet, request *row) {
 	}
 	if seen&outputIDsField != 0 && len(request.outputIDs) != int(request.outputTokens) {
 		message := jsonrow.WrongLength(len(request.outputIDs), "id", int(request.outputTokens), "as output_length says")
-		scanner.Refuse(
-			"output_token_ids",
-			human.Plural(len(request.outputIDs), "id"),
-			human.Plural(request.outputTokens, "id"),
-			message,
-		)
+		scanner.Refuse("output_token_ids",
+			human.Plural(len(request.outputIDs), "id"), human.Plural(request.outputTokens, "id"), message)
 	}
 
 	// Without input_length, the prompt fills all of its blocks.
@@ -300,12 +294,7 @@ func (r *reader) checkBlockCount(request *row) {
 	if int64(len(request.blockIDs)) != blocks {
 		r.sizeSearch.misfitRows++
 		message := jsonrow.WrongBlockCount(len(request.blockIDs), request.inputTokens, blocks, blockKind, size)
-		r.scanner.Refuse(
-			"hash_ids",
-			human.Plural(len(request.blockIDs), "id"),
-			human.Plural(blocks, "id"),
-			message,
-		)
+		r.scanner.Refuse("hash_ids", human.Plural(len(request.blockIDs), "id"), human.Plural(blocks, "id"), message)
 	}
 }
 

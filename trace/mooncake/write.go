@@ -37,10 +37,7 @@ func newWriter(h trace.Header, out flat.Output) *Writer {
 		blockSize:          h.BlockSize,
 		writesZeroPriority: h.Prioritized,
 	}
-	w.derivesIDs = h.Depth == trace.Tokens ||
-		h.Extended ||
-		h.IDs == trace.IDsFile ||
-		h.IDs == trace.IDsSession
+	w.derivesIDs = h.Depth == trace.Tokens || h.Extended || h.IDs == trace.IDsFile || h.IDs == trace.IDsSession
 	w.fullBlocksOnly = !w.derivesIDs && h.IDsCover == trace.CoverFull
 	if w.derivesIDs && w.blockSize == 0 {
 		w.blockSize = tokenBlockSize
@@ -100,8 +97,7 @@ func (w *Writer) resemblesDeltas(t *trace.Task) bool {
 		if n.Kind != trace.LLM {
 			continue
 		}
-		if previous := lastBySession[n.Session]; previous != nil &&
-			sawFullBlock &&
+		if previous := lastBySession[n.Session]; previous != nil && sawFullBlock &&
 			n.InputTokens-previous.InputTokens < previous.OutputTokens {
 			previousIDs, _ := w.blockIDs(previous)
 			if ids, _ := w.blockIDs(n); len(ids) > 0 && len(previousIDs) > 0 && ids[0] != previousIDs[0] {
@@ -113,7 +109,6 @@ func (w *Writer) resemblesDeltas(t *trace.Task) bool {
 	return false
 }
 
-// buildRow builds the line of a turn.
 func (w *Writer) buildRow(turn *flat.Turn) {
 	node := turn.Node
 	w.line.Begin()
@@ -153,7 +148,7 @@ func (w *Writer) buildRow(turn *flat.Turn) {
 	}
 }
 
-// writeIDs writes block ids and output ids.
+// writeIDs writes the prompt's block ids and the output's token ids, and counts the content that the format loses.
 func (w *Writer) writeIDs(node *trace.Node) {
 	ids, derived := w.blockIDs(node)
 	if derived {
@@ -177,10 +172,7 @@ func (w *Writer) writeIDs(node *trace.Node) {
 	if l := node.Output.Leaf(); l.Tokens != nil {
 		jsonrow.List(&w.line, "output_token_ids", l.Tokens)
 	} else {
-		w.flat.Lose(
-			l.Length > 0 && l.Stream != trace.Generated(node.ID, 0).Leaf().Stream,
-			"output",
-		)
+		w.flat.Lose(l.Length > 0 && l.Stream != trace.Generated(node.ID, 0).Leaf().Stream, "output")
 	}
 }
 

@@ -25,7 +25,7 @@ func (e badRowsError) Message() *usererr.Error {
 	return e.firstRows(numRows)
 }
 
-// firstRows lists some of the bad rows, and counts the others.
+// firstRows returns a message that lists the first numRows bad rows, and counts the others.
 func (e badRowsError) firstRows(numRows int) *usererr.Error {
 	brief := trace.Refusal{
 		Faults: e.cause.Faults[:numRows],

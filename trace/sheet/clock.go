@@ -40,7 +40,8 @@ func unitNamed(word string) *timeUnit {
 	return nil
 }
 
-// parseMs converts a plain number with a single rounding. It is NaN for other text.
+// parseMs converts a plain number in the unit u to ms, or returns NaN for other text. For seconds and smaller units it
+// rounds only once. Larger units give whole milliseconds.
 func (u *timeUnit) parseMs(text string) float64 {
 	v, ok := parseShortDecimal(text, u.log10Ms)
 	if !ok {
@@ -62,8 +63,8 @@ func (u *timeUnit) parseMs(text string) float64 {
 	return v + 0 // no negative zero
 }
 
-// parseShortDecimal returns text × 10^power if it has at most 15 digits. Both factors are
-// then exact in a float64, so the result is correctly rounded.
+// parseShortDecimal returns text × 10^power if text is an unsigned decimal of at most 15 digits. Both factors are then
+// exact in a float64, so the result is correctly rounded.
 func parseShortDecimal(text string, power int) (float64, bool) {
 	n, digits := int64(0), 0
 	for i := range len(text) {
@@ -103,7 +104,7 @@ func (f clockFormat) String() string {
 // wantTime describes a valid arrival, for error messages.
 const wantTime = "0 or more seconds (ms if the column's name ends in ms) or a time like 2024-03-01 23:59:59.9"
 
-// maxOffsetMs is ten years. A larger number without a unit is not in seconds.
+// maxOffsetMs is about ten years. A number without a unit that exceeds it, read as seconds, must be a Unix time.
 const maxOffsetMs = 3.2e11
 
 // timeText returns a row's arrival, joined with its date if that has its own column.
@@ -121,12 +122,10 @@ func (c *columnSet) parseNumericTime(text string) (ms float64, clock clockFormat
 		return 0, clock, false
 	}
 
-	text, clock.unit =
-		c.numberSyntax(c.roleColumn(roleArrival)).Plain(text),
-		cmp.Or(c.explicitUnit, seconds)
+	text, clock.unit = c.numberSyntax(c.roleColumn(roleArrival)).Plain(text), cmp.Or(c.explicitUnit, seconds)
 	ms = clock.unit.parseMs(text)
 
-	// A number too large for seconds from the start must be a Unix time. Find the unit in which it is one.
+	// A number too large for seconds from the start must be a Unix time. Find the unit that makes it plausible.
 	if c.explicitUnit == nil && ms > maxOffsetMs {
 		i := slices.IndexFunc(unixUnits, func(u *timeUnit) bool {
 			return trace.IsUnixMs(ms / seconds.ms * u.ms)
@@ -160,7 +159,7 @@ type arrivalSample struct {
 // maxSampleRows is the number of rows sampled to detect the clock.
 const maxSampleRows = 1000
 
-// detectClock samples a file's arrivals.
+// detectClock finds the time format and the date order from the first rows of a file.
 func (c *columnSet) detectClock(head []byte) (sample arrivalSample) {
 	votes := map[clockFormat]int{}
 	firstTextByClock := map[clockFormat]string{}
@@ -213,7 +212,7 @@ func (c *columnSet) detectClock(head []byte) (sample arrivalSample) {
 	return sample
 }
 
-// formatDuration formats a duration for a note.
+// formatDuration gives text such as "1h2m3s", or "2.5 days" from two days on.
 func formatDuration(ms float64) string {
 	if days := ms / 86400e3; days >= 2 {
 		return strconv.FormatFloat(days, 'f', 1, 64) + " days"

@@ -19,10 +19,11 @@ const (
 	minuteMs = 60 * secondMs
 )
 
-// tickCounts counts the rows of each whole second.
+// tickCounts counts the rows by their time in ms, which is a whole second.
 type tickCounts map[float64]int
 
-// fileTicks holds the ticks of each file, during validation. They are nil once a row has a finer time, or none.
+// fileTicks holds the tick counts of each file, during validation. A file's entry becomes nil once one of its rows has
+// no time, or a time with a fraction of a second.
 type fileTicks map[*fileLayout]tickCounts
 
 func (byFile fileTicks) add(file *fileLayout, ms float64) {
@@ -45,12 +46,13 @@ func (f *logFormat) zeroMs(file *fileLayout) float64 {
 	return float64(f.firstDate.Add(f.zeroOffset).UnixMicro()) / 1e3
 }
 
-// stepMs returns the step to which a clock has cut the times, or 0 if the rows of one time came together.
-// Under a coarse clock many ticks follow each other directly, and a tenth of the rows share theirs with the row
-// before. Bursts of one size are deliberate, unless they may be a steady rate: inSeconds says that the log
-// has a wall clock which it writes without fractions.
+// stepMs returns the step, a second or a minute, to which a coarse clock has truncated the times. It returns 0 if rows
+// with equal times seem to have really arrived together. A clock counts as coarse if enough consecutive ticks have
+// rows, and at least a tenth of the rows have the time of the row before. Ticks with equal numbers of rows count as
+// deliberate bursts, except on a wall clock that is written in whole seconds (inSeconds), where they may be a steady
+// rate.
 func (t tickCounts) stepMs(inSeconds bool) float64 {
-	const minSecondTicks, minMinuteTicks = 10, 2 // ticks that follow another
+	const minSecondTicks, minMinuteTicks = 10, 2 // ticks with rows that directly follow another such tick
 	times := slices.Sorted(maps.Keys(t))
 	stepMs, minConsecutive := float64(minuteMs), minMinuteTicks
 	if slices.ContainsFunc(times, func(ms float64) bool { return math.Mod(ms, minuteMs) != 0 }) {
@@ -82,7 +84,7 @@ func (t tickCounts) stepMs(inSeconds bool) float64 {
 
 // arrivalSpread moves groups of consecutive arrivals to random times, and keeps their order. The zero value moves none.
 type arrivalSpread struct {
-	widthMs     float64 // the rows of one time are spread over so long
+	widthMs     float64 // the length of the interval over which rows with equal times are spread
 	stepMs      float64 // the time between two ticks of the clock
 	phaseMs     float64 // how long after a tick the trace begins
 	newestFirst bool    // the log lists the rows of one time from the last to the first
@@ -94,7 +96,7 @@ var subsecondPattern = regexp.MustCompile(`(^\d+|:\d\d)[.,]\d`)
 // chooseSpreading returns the spreading that undoes a coarse clock. Published traces keep their times, and so do the
 // results of runs.
 func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arrivalSpread {
-	var file *fileLayout // the first with whole seconds
+	var file *fileLayout // the first file whose times are whole seconds
 	ticks := tickCounts{}
 	for _, in := range f.inputs {
 		for ms, rows := range byFile[f.files[in]] {
@@ -114,7 +116,7 @@ func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arri
 		return arrivalSpread{}
 	}
 
-	stepsBack := report.OutOfOrder // a log that is sorted from its end has one for each tick
+	stepsBack := report.OutOfOrder // a log that is sorted newest first steps back once per tick
 	newestFirst := 2*stepsBack > len(ticks) && stepsBack < len(ticks)
 	return arrivalSpread{
 		widthMs:     stepMs,
@@ -124,15 +126,15 @@ func (f *logFormat) chooseSpreading(byFile fileTicks, report *trace.Report) arri
 	}
 }
 
-// tick returns the number of the last tick at or before a task's time, and whether that is its time. Only a file
-// with a finer clock has rows between the ticks.
+// tick returns the number of the last tick at or before a task's time, and whether the task is exactly on that tick.
+// Only a file with a finer clock has rows between the ticks.
 func (s arrivalSpread) tick(task *trace.Task) (number float64, exact bool) {
 	const roundingMs = 0.01
 	ms := task.ReleaseMs + s.phaseMs + roundingMs
 	return math.Floor(ms / s.stepMs), math.Mod(ms, s.stepMs) < 2*roundingMs
 }
 
-// spreadSource is a source with a [arrivalSpread].
+// spreadSource applies an [arrivalSpread] to a source, in groups of the tasks of one tick.
 type spreadSource struct {
 	trace.Source
 	arrivalSpread
@@ -154,7 +156,7 @@ func (s *spreadSource) Next() (*trace.Task, error) {
 	return task, nil
 }
 
-// readGroup reads at least one task, or returns an error.
+// readGroup reads the tasks of the next tick into s.group. It reads at least one task, or returns an error.
 func (s *spreadSource) readGroup() (err error) {
 	for !s.atEOF {
 		if s.nextTask != nil {
@@ -186,8 +188,8 @@ func (s *spreadSource) isGroupComplete() bool {
 	return next != current
 }
 
-// spreadGroup moves the group's tasks to random whole milliseconds. It uses no seed, so that all commands read a log
-// alike.
+// spreadGroup moves the group's tasks to random whole milliseconds. The random sequence is fixed, so that all commands
+// read a log alike.
 func (s *spreadSource) spreadGroup() {
 	fromMs := s.group[0].ReleaseMs
 
@@ -206,16 +208,13 @@ func (s *spreadSource) spreadGroup() {
 	times := make([]float64, len(moved))
 	for i := range times {
 		s.numSamples++
-		times[i] = fromMs +
-			float64(uint64(token.Chain(1, s.numSamples))%max(1, uint64(s.widthMs)))
+		times[i] = fromMs + float64(uint64(token.Chain(1, s.numSamples))%max(1, uint64(s.widthMs)))
 	}
 	slices.Sort(times)
 
 	for i, task := range moved {
 		tasks.ShiftTimes(task, times[i]-task.ReleaseMs)
-		task.ReleaseMs = times[i] // Move rounds, which could swap equal times
+		task.ReleaseMs = times[i] // ShiftTimes rounds, which could swap equal times
 	}
-	slices.SortStableFunc(s.group, func(a, b *trace.Task) int {
-		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
-	})
+	slices.SortStableFunc(s.group, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
 }

@@ -16,19 +16,19 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// columnOrigin says where a column's cells come from. Of two columns for one thing, the earlier origin wins.
+// columnOrigin says where a column's cells come from. Of two candidate columns, the one with the lower origin wins.
 type columnOrigin uint8
 
 const (
 	inRow      columnOrigin = iota // a table's own column, or a field of the first JSON rows
-	inLaterRow                     // a field that validation came upon
+	inLaterRow                     // a field that first appeared in a later row, during validation
 	inCell                         // a field of the JSON in a cell or a string
 	inPath                         // the name of a folder
 	notYetSeen                     // a field that no row has shown yet
 )
 
-// columnSet holds a file's columns and what they mean. A table's own come first, then those of its
-// path, then the fields of its JSON.
+// columnSet holds a file's columns and what they mean. The columns of a table's header come first, then the NAME=VALUE
+// folders in the file's path, then the fields of its JSON.
 type columnSet struct {
 	*table.Header // the header of a table's own columns
 	options       *Options
@@ -37,14 +37,14 @@ type columnSet struct {
 	origins       []columnOrigin
 	pathCells     []string     // the cells of the columns in the path
 	jsonRoot      *jsonField   // the top field of a JSON row; nil for a table
-	tableFields   []*jsonField // the fields of a table's own columns
-	jsonFields    []*jsonField // all others
+	tableFields   []*jsonField // one for each column of a table's header
+	jsonFields    []*jsonField // the fields found in JSON, at any depth
 	objectColumns map[int]bool // the columns of fields that hold objects, and so no cells
-	isResolved    bool         // the meanings have been found
-	hasNewColumns bool         // columns have turned up since then
+	isResolved    bool         // resolveColumns has run
+	hasNewColumns bool         // columns have appeared since its last run
 
 	parentPrefix string // the parents of the prompt tokens' field, such as "ai.proxy.usage.", if no known name has them
-	lacksTime    bool   // only a field under parentPrefix may hold the arrival
+	lacksTime    bool   // no arrival column was known before parentPrefix was set
 
 	exporter       *exporterSpec
 	userColumns    map[string]int  // by the keys of [Columns] that are set; -1 for none
@@ -53,16 +53,16 @@ type columnSet struct {
 	elapsedColumn  int             // column request_time if it holds durations, or -1
 	resultIDColumn int             // request_id column of a per_request.csv, or -1
 	classColumn    int             // column of the requests' classes, or -1
-	spanIDColumn   int             // column of the ids that parents are named by, or -1
+	spanIDColumn   int             // column of the ids by which rows name their parents, or -1
 	explicitUnit   *timeUnit       // arrival unit from the header or the user, or nil
 	defaultUnit    *timeUnit       // unit of times from the start, unless explicitUnit is set
 
 	byMeaning             [numMeanings][]int // columns of each meaning, best first
-	hasSingleSession      bool               // the column of sessions names the whole log, and is not read
-	hasNonIntegerPriority bool               // the column of priorities holds other things than whole numbers, and is not read
+	hasSingleSession      bool               // one session id covers the whole log, so its column is not read
+	hasNonIntegerPriority bool               // some priority is not an integer, so its column is not read
 	usageColumns          []usageColumn
-	partColumns           [numRoles][]int // the columns that add up to a role; nil if its own is the whole
-	cachedParts           []int           // those of them that are cached tokens
+	partColumns           [numRoles][]int // the columns that add up to a role; nil if one column has the total
+	cachedParts           []int           // the part columns that hold cached tokens
 	inputField            usage.Field
 	measures              *measureColumns // nil without measured times and outcomes
 
@@ -71,7 +71,7 @@ type columnSet struct {
 	candidatesDisagree [numRoles]bool // the best two columns differ in some row
 }
 
-// jsonSyntax is how the cells are written that are no table's own.
+// jsonSyntax is the number syntax of the cells that come from JSON or from the path.
 var jsonSyntax = &table.Header{Separator: ',', Decimal: '.'}
 
 // findColumns reads the columns at the start of a file. It returns nil if there are none.
@@ -122,7 +122,8 @@ func findHeader(head []byte, o *Options) *table.Header {
 	return table.FindHeader(head, nil)
 }
 
-// withDate adds the column date to a path that has the day under dt, or in three folders.
+// withDate adds a partition named "date", unless there is one, if the path has a folder dt= or the three folders year=,
+// month= and day=.
 func withDate(partitions []readerkit.Partition) []readerkit.Partition {
 	values := map[string]string{}
 	for _, p := range partitions {
@@ -163,15 +164,15 @@ func (c *columnSet) resolveColumns() {
 	}
 	c.findMeanings()
 
-	// Splitters fill only the JSON cells that may be needed: those that are read, may be read later, or are watched.
+	// Splitters fill only the JSON cells that may be needed: those of the columns that are read, may be read later, or
+	// are in suspectColumns.
 	c.suspectColumns = nil
 	wanted := c.usedColumns()
 	for i, key := range c.Keys {
 		if !slices.Contains(wanted, i) {
 			c.watchIfSuspect(i)
 		}
-		if len(c.jsonFields) > 0 &&
-			(isMeasure(key) || c.exporter.knowsKey(key) || i == c.elapsedColumn) {
+		if len(c.jsonFields) > 0 && (isMeasure(key) || c.exporter.knowsKey(key) || i == c.elapsedColumn) {
 			wanted = append(wanted, i)
 		}
 	}
@@ -184,7 +185,8 @@ func (c *columnSet) resolveColumns() {
 	c.hasNewColumns = false
 }
 
-// rankedColumns returns the columns that have a rank, best first.
+// rankedColumns returns the columns for which rankOf is not negative, sorted by origin and then by rank. It skips
+// columns without cells, and those whose names the exporter uses for something else.
 func (c *columnSet) rankedColumns(rankOf func(column int) int) (columns []int) {
 	ranks := make([]int, len(c.Keys))
 	for i, key := range c.Keys {
@@ -211,7 +213,7 @@ func (c *columnSet) findRole(role columnRole) []int {
 		columns = slices.DeleteFunc(columns, func(i int) bool { return c.origins[i] == inPath })
 	}
 
-	// verl counts tokens under the name response_length, but access logs do not, so any other candidate wins.
+	// response_length counts tokens in verl's logs but bytes in access logs, so any other candidate wins.
 	isBytes := func(i int) bool { return strings.Contains(c.Keys[i], "responselen") }
 	if slices.ContainsFunc(columns, func(i int) bool { return !isBytes(i) }) {
 		columns = slices.DeleteFunc(columns, isBytes)
@@ -229,9 +231,7 @@ func (c *columnSet) findRole(role columnRole) []int {
 
 // findArrival finds the columns of the arrival, and the unit that they state.
 func (c *columnSet) findArrival() {
-	c.byRole[roleArrival] = slices.DeleteFunc(c.findRole(roleArrival), func(i int) bool {
-		return i == c.elapsedColumn
-	})
+	c.byRole[roleArrival] = slices.DeleteFunc(c.findRole(roleArrival), func(i int) bool { return i == c.elapsedColumn })
 	if !c.hasRole(roleArrival) {
 		c.byRole[roleArrival] = c.endColumns()
 	}
@@ -257,9 +257,7 @@ func (c *columnSet) findArrival() {
 	// A separate column of dates completes the time of day, and is no candidate for the arrival itself.
 	if days := c.applyUserChoice("date", []int{c.Column("date")}); len(days) > 0 && days[0] != i {
 		c.dateColumn = days[0]
-		c.byRole[roleArrival] = slices.DeleteFunc(c.byRole[roleArrival], func(i int) bool {
-			return i == c.dateColumn
-		})
+		c.byRole[roleArrival] = slices.DeleteFunc(c.byRole[roleArrival], func(i int) bool { return i == c.dateColumn })
 	}
 }
 
@@ -307,7 +305,7 @@ func unwrapList(cell string) string {
 	return strings.TrimSpace(cell[1 : len(cell)-1])
 }
 
-// cellsInRow returns the cells that a row holds itself.
+// cellsInRow returns a row's cells without those that come from the path, or from JSON inside a table's cell.
 func (c *columnSet) cellsInRow(cells []string) []string {
 	if c.jsonRoot != nil {
 		return cells[len(c.pathCells):]
@@ -339,7 +337,6 @@ func (c *columnSet) joinNames(separator string) string {
 	return readerkit.JoinTruncated(table.QuotableNames(names), separator)
 }
 
-// describeColumns names the columns in a sentence.
 func (c *columnSet) describeColumns() string {
 	return "The file has these columns: " + c.joinNames(", ") + "."
 }
@@ -377,6 +374,8 @@ func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 				Remedy("Or add a column named %s.", roleNameExamples[role]).
 				Remedy("%s", c.describeColumns())
 			return place.Fault("", c.nameList(), "a column "+roleNameExamples[role]).Worded(message)
+
+		// There is nothing to reject unless two known names of the same origin compete in a generic log.
 		case len(candidates) < 2 ||
 			c.exporter != genericExporter ||
 			c.roleRank(role, candidates[0]) < 0 ||
@@ -419,8 +418,6 @@ func (f *fileLayout) noteChoices(report *trace.Report) {
 			noteList = nil
 		}
 		addNote(report, noteList, fmt.Sprintf("%s come from column %s, not from %s",
-			subjects[r],
-			f.roleColumnName(columnRole(r)),
-			human.Printable(f.Names[candidates[1]])))
+			subjects[r], f.roleColumnName(columnRole(r)), human.Printable(f.Names[candidates[1]])))
 	}
 }

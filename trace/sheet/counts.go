@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// usageColumn is a column of tokens beside those of input and output.
+// usageColumn is a column of cached, reasoning or total tokens.
 type usageColumn struct {
 	column int
 	field  usage.Field
@@ -28,8 +28,7 @@ func (c *columnSet) findUsageColumns() {
 	c.partColumns = [numRoles][]int{roleInput: c.findParts(roleInput), roleOutput: c.findParts(roleOutput)}
 	for _, m := range []columnMeaning{colCacheRead, colCacheWrite, colReasoning, colTotal} {
 		for _, i := range c.byMeaning[m] {
-			switch isPart := slices.Contains(c.partColumns[roleInput], i) ||
-				slices.Contains(c.partColumns[roleOutput], i); {
+			switch isPart := slices.Contains(c.partColumns[roleInput], i) || slices.Contains(c.partColumns[roleOutput], i); {
 			case !isPart:
 				c.usageColumns = append(c.usageColumns, usageColumn{i, usageField(m, c.Keys[i])})
 			case m == colCacheRead:
@@ -61,8 +60,9 @@ func inputField(key string) usage.Field {
 	return plainPromptField
 }
 
-// usageField is [inputField] for the other counts. Unless a name is that of a provider that counts
-// apart, it follows OpenAI's rules.
+// usageField returns the provider's field that a column of cached, reasoning or total tokens is named after. The
+// default is OpenAI's field, unless the name is from a provider that counts these tokens separately from the prompt or
+// the output.
 func usageField(m columnMeaning, key string) usage.Field {
 	isSeparate := strings.Contains(key, "cachereadinput") ||
 		strings.Contains(key, "cachecreationinput") ||
@@ -84,7 +84,8 @@ func usageField(m columnMeaning, key string) usage.Field {
 	return usage.FieldAt("total_tokens")
 }
 
-// readCounts reads a row's token counts. They are 0 if it has none, which hasCounts reports.
+// readCounts reads a row's token counts. If both the input and the output cell are null, hasCounts is false and the
+// counts stay 0.
 func (r *rowReader) readCounts(file *fileLayout, row *logRow) (hasCounts bool, err error) {
 	row.cachedTokens = -1
 	inputColumn, outputColumn := file.nonEmptyColumn(roleInput, r.cells), file.nonEmptyColumn(roleOutput, r.cells)
@@ -116,7 +117,8 @@ func (r *rowReader) readCounts(file *fileLayout, row *logRow) (hasCounts bool, e
 	return true, nil
 }
 
-// nonEmptyColumn returns the column of a role in one row. An exporter may leave its best column empty.
+// nonEmptyColumn returns the column from which to read a role in one row. A known exporter may leave its best column
+// empty, so its first candidate or part with a value is used. Otherwise the result is the best column, even if empty.
 func (c *columnSet) nonEmptyColumn(role columnRole, cells []string) int {
 	if c.exporter != genericExporter {
 		for _, columns := range [...][]int{c.byRole[role], c.partColumns[role]} {
@@ -128,7 +130,7 @@ func (c *columnSet) nonEmptyColumn(role columnRole, cells []string) int {
 	return c.roleColumn(role)
 }
 
-// readLength reads the prompt or the output of a row, from one column or from its parts.
+// readLength reads the prompt or output length of a row, from one column or as the sum of its parts.
 func (r *rowReader) readLength(file *fileLayout, role columnRole, column int, place trace.Place) (int32, error) {
 	if file.partColumns[role] != nil {
 		return r.sumTokens(file, file.partColumns[role], place)
@@ -139,12 +141,13 @@ func (r *rowReader) readLength(file *fileLayout, role columnRole, column int, pl
 	return r.parseTokens(file, column, place)
 }
 
-// isEmpty reports whether a cell is a null as databases and access logs write it. NaN and N/A are text.
+// isEmpty reports whether a cell is a null as databases and access logs write it. Unlike [isMissing], it does not
+// accept NaN and N/A.
 func isEmpty(cell string) bool {
 	return slices.Contains([]string{"", "null", "NULL", "None", `\N`, "-"}, cell)
 }
 
-// sumTokens adds up cells of tokens, which may be empty.
+// sumTokens adds up the token counts in some columns, and skips cells that are null or -1.
 func (r *rowReader) sumTokens(file *fileLayout, columns []int, place trace.Place) (int32, error) {
 	var sum int64
 	for _, i := range columns {
@@ -162,8 +165,8 @@ func (r *rowReader) sumTokens(file *fileLayout, columns []int, place trace.Place
 
 func isUnknownCount(count string) bool { return count == "-1" || isMissing(count) }
 
-// applyUsage reads a row's cached and reasoning tokens, and adds them where the provider counts them
-// apart.
+// applyUsage reads a row's cached and reasoning tokens. Unless Plain is set, it adds them to the prompt and the output
+// if the provider counts them separately.
 func (r *rowReader) applyUsage(file *fileLayout, row *logRow) error {
 	report := usage.Report{CacheApart: r.format.inputLacksCached[row.model]}
 	lacksPrompt := file.partColumns[roleInput] == nil && isMissing(r.cells[file.nonEmptyColumn(roleInput, r.cells)])
@@ -197,7 +200,7 @@ func (r *rowReader) applyUsage(file *fileLayout, row *logRow) error {
 	return nil
 }
 
-// readRuns reads the runs of a response that has several, in place of the counts that sum them.
+// readRuns reads the counts of each model run of a response that has several. They replace the row's summed counts.
 func (r *rowReader) readRuns(file *fileLayout, row *logRow) {
 	for _, run := range usage.Runs(gjson.Parse(file.cellFor(colModelRuns, r.cells))) {
 		run.Model = cmp.Or(run.Model, row.model)
@@ -205,7 +208,8 @@ func (r *rowReader) readRuns(file *fileLayout, row *logRow) {
 	}
 }
 
-// checkLengths leaves out a row without a prompt or an output, and rejects one that no model can have served.
+// checkLengths leaves out a row without output tokens, and rejects a row that has output but no prompt, unless the row
+// will borrow its lengths. It also rejects a count that no model can have served.
 func (r *rowReader) checkLengths(file *fileLayout, row *logRow) error {
 	longest, role := max(row.inputTokens, row.outputTokens), roleInput
 	if row.outputTokens > row.inputTokens {
@@ -222,7 +226,9 @@ func (r *rowReader) checkLengths(file *fileLayout, row *logRow) error {
 	switch isTooLong := longest > jsonrow.MaxTokens; {
 	case isTooLong && row.hasTotalLabel:
 		return trace.LeaveOut(reasonRowOfTotals)
-	case isTooLong && file.hasMeaning(colParentID) && r.format.spans.sumRowIDs == nil: // the next pass knows whether it is a sum
+
+	// Only the next pass knows whether the row sums its children.
+	case isTooLong && file.hasMeaning(colParentID) && r.format.spans.sumRowIDs == nil:
 		r.format.needsReread = true
 		return trace.LeaveOut(reasonRowOfTotals)
 	case isTooLong:
@@ -249,15 +255,13 @@ func (r *rowReader) largestColumnName(file *fileLayout, role columnRole) string 
 		return n
 	}
 	bySize := func(a, b int) int { return cmp.Compare(size(a), size(b)) }
-	column := slices.MaxFunc(
-		slices.Concat(file.byRole[role][:1], file.partColumns[role], others[role]),
-		bySize,
-	)
+	column := slices.MaxFunc(slices.Concat(file.byRole[role][:1], file.partColumns[role], others[role]), bySize)
 	return human.Printable(file.Names[column])
 }
 
-// inferDecimalMark gives a table that shows no decimal mark one way to write numbers. The mark in a count such as
-// 4.668 separates thousands, and so does that in a column of milliseconds such as 470 and 4.933.
+// inferDecimalMark sets the decimal mark of a table whose numbers leave it ambiguous. The mark in a token count such as
+// 4.668 must separate thousands. In a table with semicolons, so must the mark in a column of milliseconds with values
+// such as 470 and 4.933.
 func (c *columnSet) inferDecimalMark(head []byte) {
 	if c.Decimal != 0 || c.options.Logged {
 		return
@@ -288,7 +292,6 @@ func (c *columnSet) inferDecimalMark(head []byte) {
 	}
 }
 
-// parseTokens reads a cell of tokens.
 func (r *rowReader) parseTokens(file *fileLayout, column int, place trace.Place) (int32, error) {
 	text := r.cells[column]
 	n, ok := file.Whole(text, column)

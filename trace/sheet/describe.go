@@ -17,8 +17,7 @@ import (
 // Describe reports how the files were read, and corrects the assumptions of [logFormat.open].
 func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err error) {
 	format := r.format
-	if n := len(report.Classes); format.options.ClassColumn != "" &&
-		report.Calls > 0 &&
+	if n := len(report.Classes); format.options.ClassColumn != "" && report.Calls > 0 &&
 		(n == 0 || n > trace.MaxClasses) {
 		values := "no values"
 		if n > 0 {
@@ -30,7 +29,8 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 		return invalid.Setting("class_column", format.options.ClassColumn, message)
 	}
 
-	// Time 0 moves to the earliest date. That keeps the order of the dates, but not their place among times from 0.
+	// Time 0 moves to the earliest date. The dated rows keep their order, but shift against the rows of files whose
+	// times count from 0, so mixed clocks need another pass.
 	if r.minDateOffset < format.zeroOffset {
 		format.zeroOffset = r.minDateOffset
 		format.needsReread = format.hasMixedClocks
@@ -107,8 +107,8 @@ func (f *logFormat) describeFile(file *fileLayout, sums *fileSums, report *trace
 		addNote(report, &report.Minor, "request_id has duplicates: requests are named after their lines")
 	}
 
-	// The largest row is a row of totals if it alone is labelled so and has at least half of the input tokens. Any
-	// other exact sum only gets a note.
+	// The largest row is a row of totals if it is the only row with a label such as "Total", and has at least half of
+	// the input tokens. Otherwise it only gets a note if it is the exact sum of the other rows.
 	switch top := &sums.largestRow; {
 	case top.hasTotalLabel && sums.numTotalLabels == 1 && 2*int64(top.inputTokens) >= sums.inputTokens:
 		f.totalsRows[top.place], f.needsReread = true, true
@@ -147,7 +147,8 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 				f.roleColumnName(roleArrival), readAs, report.Tasks, correctUnitAdvice)
 			report.AddNote(trace.Note{Text: text, Advice: correctUnitAdvice, OnArrivals: true})
 		case f.explicitUnit != nil:
-		case f.clock.isUnix || (f.clock.unit == seconds && plausibleSeconds(report)): // the size of Unix times leaves one unit
+		// The guess is safe. The magnitude of a Unix time allows only one unit.
+		case f.clock.isUnix || (f.clock.unit == seconds && plausibleSeconds(report)):
 			addNote(report, &report.Minor, f.roleColumnName(roleArrival)+" has no unit: "+readAs)
 		default:
 			text := fmt.Sprintf("%s has no unit: %s %s", f.roleColumnName(roleArrival), readAs, stateUnitAdvice)
@@ -161,8 +162,9 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 	}
 }
 
-// plausibleSeconds reports whether times that were read as seconds can hardly be anything else: as
-// milliseconds they would be 500 requests per second, or 100 with fractions of a millisecond.
+// plausibleSeconds reports whether times that were read as seconds can hardly be in another unit. The rate must be
+// plausible in seconds. Read as milliseconds, it must be at least 500 requests per second, or 100 if the last time has
+// a fraction.
 func plausibleSeconds(r *trace.Report) bool {
 	gapMs, maxGapMs := (r.LastMs-r.FirstMs)/float64(r.Tasks-r.Untimed-1), 2e3
 	if math.Mod(r.LastMs, 1000) != 0 {

@@ -14,7 +14,8 @@ import (
 
 // Many logs stamp a request when it ends. Its arrival is then that time less its latency.
 
-// endNames are the times that nginx (ngx_http_log_module) and Vertex AI write when the answer has ended.
+// endNames are the keys of the timestamps that nginx (ngx_http_log_module) and Vertex AI write when the answer has
+// ended.
 var endNames = columnKeys(`time_local time_iso8601 msec logging_time`)
 
 // requestTimePattern matches nginx's $request_time, which is a duration. Other logs have their arrivals under that
@@ -37,13 +38,12 @@ func (c *columnSet) isWallClock(cell string, column int) bool {
 	return ok || okByMonth
 }
 
-// findElapsed returns the column request_time if it holds durations, or else -1. It does if another column has
-// the time of day, and its own numbers do not just count up from the start of the log.
+// findElapsed returns the column request_time if it holds durations, or else -1. The column holds durations if another
+// column has wall-clock times, and its own values are neither wall-clock times nor numbers that count up from the start
+// of the log.
 func (c *columnSet) findElapsed(head []byte) int {
 	column := slices.IndexFunc(c.Keys, requestTimePattern.MatchString)
-	if column < 0 ||
-		!c.options.fillsGaps() ||
-		sameName(c.Names[column], c.options.Columns.Time) {
+	if column < 0 || !c.options.fillsGaps() || sameName(c.Names[column], c.options.Columns.Time) {
 		return -1
 	}
 
@@ -76,7 +76,7 @@ func (c *columnSet) findElapsed(head []byte) int {
 	return column
 }
 
-// endColumns returns the columns of ends, if the file has durations that turn them into arrivals.
+// endColumns returns the columns of end times, if the file has durations with which to compute the arrivals.
 func (c *columnSet) endColumns() []int {
 	if !c.options.fillsGaps() || !c.findMeasureColumns().hasDuration() {
 		return nil
@@ -93,8 +93,8 @@ func (m *measureColumns) hasDuration() bool {
 	return m.has(measureLatency) || (m.has(measureTTFT) && m.has(measureTPOT))
 }
 
-// timestampsAreEnds reports whether the columns of a file show that its times are ends: by the name of the time, by
-// nginx's name of the duration, or by another column of starts or ends in the first rows.
+// timestampsAreEnds reports whether a file's arrival column really holds end times. The evidence is the column's name,
+// a duration column with one of nginx's names, or how another time column compares with it in the sampled rows.
 func (f *fileLayout) timestampsAreEnds(m *measureColumns, rows [][]string, endColumns []int) bool {
 	key := f.Keys[f.roleColumn(roleArrival)]
 	switch {
@@ -106,7 +106,7 @@ func (f *fileLayout) timestampsAreEnds(m *measureColumns, rows [][]string, endCo
 		return false
 	}
 
-	// liesAt reports whether a column's times usually lie so many latencies after the stamps.
+	// liesAt returns a test of whether a column's time is usually near timestamp + latencies × the row's latency.
 	liesAt := func(latencies float64) func(column int) bool {
 		return func(column int) bool {
 			return median(rows, func(cells []string) float64 {
@@ -144,8 +144,8 @@ func (f *fileLayout) clockStepMs(rows [][]string) (stepMs float64) {
 	return minuteMs
 }
 
-// backdate moves a row from its end to its arrival. A coarse clock keeps its steps, so that the rows of each are
-// spread over it as in any other log.
+// backdate moves a row from its end to its arrival, if the file's timestamps are ends. On a coarse clock it subtracts
+// whole steps, so that the row stays on a tick and is spread as in any other log.
 func (f *fileLayout) backdate(row *logRow, latencyMs float64) {
 	m := f.measures
 	if !m.stampsAreEnds || !(latencyMs > 0 && latencyMs < maxOffsetMs) {
@@ -165,7 +165,8 @@ func (f *fileLayout) backdate(row *logRow, latencyMs float64) {
 	row.timeMs = (math.Round(row.timeMs*1e6) - float64(latency)) / 1e6
 }
 
-// detectEndStamps backdates the files whose measured times show that they are stamped at the end.
+// detectEndStamps checks whether the measured times suggest that the timestamps are ends. If so, it marks the files
+// whose columns leave the question open, and asks for another pass, which backdates their rows.
 func (f *logFormat) detectEndStamps(timings timingSamples) {
 	if !f.options.fillsGaps() || !timings.suggestEndStamps() {
 		return
@@ -178,7 +179,7 @@ func (f *logFormat) detectEndStamps(timings timingSamples) {
 	}
 }
 
-// noteEnds says how the arrivals follow from a column of ends.
+// noteEnds adds a note on how the arrivals were found, if the time column holds ends.
 func (f *fileLayout) noteEnds(report *trace.Report) {
 	const subtracted = ", so each arrival is that time less the request's latency"
 	switch m := f.measures; {
@@ -190,9 +191,7 @@ func (f *fileLayout) noteEnds(report *trace.Report) {
 		text := fmt.Sprintf("%s holds the ends of the requests%s %s",
 			f.roleColumnName(roleArrival), subtracted, keepTimesAdvice)
 		report.AddNote(trace.Note{Text: text, Advice: keepTimesAdvice, Minor: true})
-	case f.hasRole(roleArrival) &&
-		f.options.fillsGaps() &&
-		isEndTimeKey(f.Keys[f.roleColumn(roleArrival)]):
+	case f.hasRole(roleArrival) && f.options.fillsGaps() && isEndTimeKey(f.Keys[f.roleColumn(roleArrival)]):
 		text := f.roleColumnName(roleArrival) +
 			" holds the ends of the requests, whose bursts differ from those of the arrivals: "
 		report.AddNote(trace.Note{Text: text + nameDurationsAdvice.Text, Advice: nameDurationsAdvice, OnArrivals: true})

@@ -9,33 +9,35 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
-// exporterSpec holds what a gateway or a tracing service means by its columns, where their names do not
-// say it or mislead. Its patterns match the [table.Key] of a column.
+// exporterSpec describes the columns of a gateway or a tracing service, where their names are unclear or misleading.
+// Its patterns match the [table.Key] of a column.
 type exporterSpec struct {
 	name string
-	// signatures identify the exporter: a file has all keys of one list. The first is a field of the row itself.
+	// signatures identify the exporter: a file must have all keys of one list. Each list begins with a top-level field.
 	signatures [][]string
-	// columns lists its columns by the keys of [Columns], best first. They win over the general names.
+	// columns lists the exporter's columns by the keys of [Columns], "kind" and "status", best first. They win over the
+	// generic names.
 	columns map[string][]string
-	// misleadingKeys matches columns that have a general name and another meaning.
+	// misleadingKeys matches columns that have a generic name, but mean something else in this export.
 	misleadingKeys *regexp.Regexp
 	// partKeys matches the columns that add up to the prompt and to the output.
 	partKeys [numRoles]*regexp.Regexp
-	// expectedCounts names the counts of a file whose first rows have none.
+	// expectedCounts names the columns of token counts to reserve if a file's first rows have none.
 	expectedCounts [numRoles]string
 	// redundantKeys matches the counts that only repeat or break down those that are read.
 	redundantKeys *regexp.Regexp
 
-	callKind        string                 // the value in the column kind of a model's call; "" if all rows are calls
+	callKind        string                 // the value of the "kind" column for a model call; "" if all rows are calls
 	parentsSum      bool                   // a row's counts include those of all rows below it
 	makesUpSessions bool                   // a request whose client names no session gets a new one
-	isHit           func(cell string) bool // reads its column cache_hit
+	isHit           func(cell string) bool // interprets a cell of the "cache_hit" column
 }
 
-// holdsOriginalID reports whether a cell holds the id of the request whose answer was repeated.
+// holdsOriginalID reports whether a cell holds the id of the request whose cached answer was served. An empty or
+// all-zero id means that there was no hit.
 func holdsOriginalID(cell string) bool { return strings.Trim(cell, "0-") != "" }
 
-// genericExporter is the exporter of all other logs.
+// genericExporter is used for logs that match none of knownExporters.
 var genericExporter = &exporterSpec{}
 
 var knownExporters = []*exporterSpec{
@@ -178,7 +180,7 @@ var knownExporters = []*exporterSpec{
 	},
 }
 
-// keysWithDataPrefix returns the keys of fields that an API may wrap in an object named data.
+// keysWithDataPrefix returns the key of each field both alone and under "data", in which an API may wrap its rows.
 func keysWithDataPrefix(list string) (keys []string) {
 	for _, key := range columnKeys(list) {
 		keys = append(keys, key, "data"+key)
@@ -198,8 +200,8 @@ func exporterOf(columns []string) *exporterSpec {
 	return genericExporter
 }
 
-// SniffExport reports whether head holds the JSON rows of a known exporter. They may hold whole
-// requests, and so the fields of other formats. fields are the names at the top of those rows.
+// SniffExport reports whether head holds the JSON rows of a known exporter. Such rows may embed whole requests, and so
+// contain the fields of other formats. fields yields the names of the rows' top-level fields.
 func SniffExport(head []byte, fields iter.Seq[string]) bool {
 	for name := range fields {
 		key := table.Key(name)
@@ -218,7 +220,7 @@ func matchesKey(pattern *regexp.Regexp, key string) bool {
 	return pattern != nil && pattern.MatchString(key)
 }
 
-// knowsKey reports whether a column is among those that the exporter's description names.
+// knowsKey reports whether a key is in e.columns or matches e.partKeys.
 func (e *exporterSpec) knowsKey(key string) bool {
 	for _, keys := range e.columns {
 		if slices.Contains(keys, key) {
@@ -240,12 +242,10 @@ func (c *columnSet) exporterColumns(settingKey string) (columns []int) {
 	return columns
 }
 
-// findParts returns the columns that add up to a role, or nil if its own column is the whole.
+// findParts returns the columns that add up to a role's count, or nil if the role's main column has the whole count.
 func (c *columnSet) findParts(role columnRole) (parts []int) {
 	for i, key := range c.Keys {
-		if matchesKey(c.exporter.partKeys[role], key) &&
-			c.origins[i] != inPath &&
-			!c.options.Plain {
+		if matchesKey(c.exporter.partKeys[role], key) && c.origins[i] != inPath && !c.options.Plain {
 			parts = append(parts, i)
 		}
 	}

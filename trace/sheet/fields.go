@@ -17,9 +17,9 @@ import (
 
 // Limits of the search for fields.
 const (
-	maxJSONRows    = 100   // rows that show which columns a file has
+	maxJSONRows    = 100   // rows in which the values of columns are sampled
 	maxJSONDepth   = 5     // nesting depth of a field
-	maxJSONColumns = 500   // beyond these, only a field with a promising name becomes a column
+	maxJSONColumns = 500   // beyond this number, only a field with a promising name becomes a column
 	maxFields      = 20000 // fields per file
 	maxMembers     = 500   // members of an object, whose keys may be data
 )
@@ -32,17 +32,18 @@ type jsonField struct {
 	isObject bool // in some row
 	members  map[string]*jsonField
 
-	isWanted, hasWantedMember bool // its value is read, or that of a field in it
+	isWanted, hasWantedMember bool // its own value is read; the value of a field inside it is read
 
-	// malformedLine is the first line on which its text starts like an object and is none.
+	// malformedLine is the first line on which the field's text starts like an object but does not parse, or 0. A line
+	// whose text mentions token counts is preferred.
 	malformedLine      int32
-	malformedHasCounts bool // such a text mentions a number of tokens
+	malformedHasCounts bool // the text on that line mentions token counts
 }
 
 // rowSplitter holds the state of turning rows into cells.
 type rowSplitter struct {
 	discoversFields bool  // visit all fields, and add the new ones. Only one splitter of a file may do so at a time.
-	fillsAllCells   bool  // fill the cells that are not wanted too
+	fillsAllCells   bool  // also fill the cells of fields that are not wanted
 	line            int32 // line number of the row
 	cells           []string
 
@@ -50,7 +51,8 @@ type rowSplitter struct {
 	textBufs [maxJSONDepth + 1][]byte
 }
 
-// splitRow returns a cell for each column, or none for a line that is no row. They are valid until the next call.
+// splitRow returns a cell for each column, or no cells for a line that is not a data row. The cells are valid until the
+// next call.
 func (c *columnSet) splitRow(row []byte, state *rowSplitter) ([]string, *table.Mismatch) {
 	if c.jsonRoot == nil {
 		var mismatch *table.Mismatch
@@ -73,7 +75,8 @@ func (c *columnSet) splitRow(row []byte, state *rowSplitter) ([]string, *table.M
 	return state.cells, nil
 }
 
-// appendDerivedCells adds to a table's own cells those of the path and of the JSON in them.
+// appendDerivedCells extends state.cells to all columns. It fills in the cells that come from the path, and from JSON
+// inside a table's cells.
 func (c *columnSet) appendDerivedCells(state *rowSplitter) {
 	numTableCells := len(state.cells)
 	if len(c.Names) > numTableCells {
@@ -91,7 +94,8 @@ func (c *columnSet) appendDerivedCells(state *rowSplitter) {
 	}
 }
 
-// readObject reads the members of the next object. inText says that it lies in a cell or a string.
+// readObject reads the members of the next object into state.cells. inText is set if the object is embedded in a cell
+// or a string.
 func (c *columnSet) readObject(scanner *jsonrow.Scanner, parent *jsonField, inText bool, state *rowSplitter) {
 	for scanner.Open(); ; {
 		key, ok := scanner.Key()
@@ -194,7 +198,7 @@ func (c *columnSet) addField(parent *jsonField, key string, inText bool) *jsonFi
 		origin = inLaterRow
 	}
 	field.column = c.assignColumn(field.name, origin)
-	field.isWanted = field.column >= 0 && c.isResolved // until the next resolveColumns, which knows better
+	field.isWanted = field.column >= 0 && c.isResolved // until resolveColumns decides whether it is read
 	return field
 }
 
@@ -272,7 +276,7 @@ func (c *columnSet) sampleRows(head []byte) iter.Seq[[]string] {
 	return c.headRows(head, &rowSplitter{})
 }
 
-// discoverFields adds the fields of the first rows. Validation finds those of the others.
+// discoverFields adds the JSON fields of the first rows. Validation finds the fields of later rows.
 func (c *columnSet) discoverFields(head []byte) {
 	const maxRows = 2000
 	if !bytes.Contains(head, []byte("{")) {

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// gapFiller holds the guesses that turn the rows of a log into traffic. A guess's sensitivity case is a copy with one
-// field changed.
+// gapFiller holds the guesses that turn the rows of a log into traffic. The sensitivity case of a guess is a copy of
+// the gapFiller with that guess changed.
 type gapFiller struct {
 	rows trace.Trace
 	sharingRules
@@ -22,7 +22,7 @@ type gapFiller struct {
 	startsWarm           bool // see [earlyCalls.withWarmStart]
 }
 
-// open starts a pass, whose calls go through prompts.
+// open starts a pass over the rows with the guesses applied. The given builder fills in each call's prompt.
 func (g *gapFiller) open(prompts *promptBuilder) (trace.Source, error) {
 	src, err := g.rows.Tasks()
 	if err != nil {
@@ -44,7 +44,7 @@ func (g *gapFiller) open(prompts *promptBuilder) (trace.Source, error) {
 	}), nil
 }
 
-// apply returns the traffic, and what became of its logged hits.
+// apply returns the traffic with the guesses applied, and counts of how the logged cache hits were reproduced.
 func (g gapFiller) apply() (traffic *tasks.Derived, hits hitCounts, err error) {
 	traffic = &tasks.Derived{Head: g.rows.Header(), Counts: *g.rows.Report()}
 	if h := &traffic.Head; g.hasContent() {
@@ -78,7 +78,7 @@ func (g gapFiller) apply() (traffic *tasks.Derived, hits hitCounts, err error) {
 	return traffic, hits, err
 }
 
-// recountTotals makes a pass without content, and corrects the totals and the span in a report.
+// recountTotals makes a pass without building prompts, and corrects the token totals and the time span in a report.
 func (g *gapFiller) recountTotals(report *trace.Report) (hitCounts, error) {
 	prompts := newPromptBuilder(g.sharingRules)
 	prompts.onlyCounts = true
@@ -156,7 +156,7 @@ func (f *logFormat) fillGaps(rows trace.Trace) (trace.Trace, error) {
 var wholeMinutesNote = "the times are whole minutes, so the arrivals of each are spread over it at random, and shorter bursts are unknown " +
 	keepTimesAdvice.Text
 
-// addToSummary adds a guess to the few words on how the log was read.
+// addToSummary appends a guess to the report's summary, and marks the report as having filled gaps.
 func addToSummary(report *trace.Report, guess string) {
 	report.Summary += "; " + guess
 	report.Filled = true
@@ -231,7 +231,8 @@ func (g *gapFiller) describeHits(report *trace.Report, hits hitCounts) {
 
 	const minLostFraction = 0.005
 	switch {
-	case 10*hits.warmLostTokens > hits.warmMissedTokens && lostFraction >= minLostFraction: // the lost hits add a tenth to the prefills
+	// After the first ten minutes, the lost hits still add over a tenth to the prefill tokens.
+	case 10*hits.warmLostTokens > hits.warmMissedTokens && lostFraction >= minLostFraction:
 		note += "; that goes on after ten minutes, as in a sample of rows, so export whole sessions"
 		addNote(report, nil, note)
 		g.addAssumption(report, tasks.LostHits, note, func(g *gapFiller) {

@@ -47,8 +47,8 @@ func (h *firstHits) add(row *logRow) {
 	}
 }
 
-// isUnreported reports whether an empty cell of a session means that its hit is unknown. Some servers write null
-// for no hit, but those write no zeros, and report the session's other hits. h may be nil.
+// isUnreported reports whether an empty cell of cached tokens in a session means "unknown" rather than "no hit". Some
+// servers write null for no hit, but their logs have no zeros, and do report the session's other hits. h may be nil.
 func (h *firstHits) isUnreported(session string) bool {
 	if h == nil {
 		return false
@@ -57,8 +57,9 @@ func (h *firstHits) isUnreported(session string) bool {
 	return h.hasZeros || !reports
 }
 
-// systemPromptTokens returns the longest hit with which a twentieth of the sessions start, and at least ten. If no
-// hit is that common, it returns the shortest first hit above 0.
+// systemPromptTokens estimates the length of the system prompt: the longest first hit that at least ten sessions, and
+// at least a twentieth of all sessions, have in common. If no hit is that common, it returns the shortest first hit
+// above 0.
 func (h *firstHits) systemPromptTokens() int32 {
 	// Count the sessions by their first hit in whole blocks. A row without a session counts as one session.
 	sessionsByHit, numSessions := map[int32]int{}, len(h.bySession)
@@ -86,15 +87,13 @@ func (h *firstHits) systemPromptTokens() int32 {
 	return cmp.Or(longest, shortest)
 }
 
-// historyHits counts the first hits, in whole blocks, that can only be those of ongoing sessions. They exceed the hits
-// of the last ten sessions, and most sessions start with one until they cease, within ten minutes. Unlike the hits
-// on a system prompt that has gone out of use, they differ.
+// historyHits finds the first hits that must be on the histories of sessions that began before the log. It counts the
+// sessions by hit, in tokens rounded down to whole blocks, or returns nil. Such hits are longer than the first hits of
+// the last ten sessions, and stop within the log's first ten minutes. Until they stop, most sessions start with one.
+// Their lengths vary, unlike those of hits on a system prompt that has gone out of use.
 func (h *firstHits) historyHits() map[int32]int {
 	hits := slices.SortedFunc(maps.Values(h.bySession), func(a, b firstHit) int {
-		return cmp.Or(
-			cmp.Compare(a.timeMs, b.timeMs),
-			cmp.Compare(a.cachedTokens, b.cachedTokens),
-		)
+		return cmp.Or(cmp.Compare(a.timeMs, b.timeMs), cmp.Compare(a.cachedTokens, b.cachedTokens))
 	})
 	var maxLateBlocks int32
 	for _, first := range hits[max(0, len(hits)-minOngoingSessions):] {
@@ -121,7 +120,7 @@ func (h *firstHits) historyHits() map[int32]int {
 	return sessionsByHit
 }
 
-// hitWindowMs is how long after its arrival a call can be the source of a hit that names no session.
+// hitWindowMs is how long after its arrival a call can be the source of a hit in a row without a session.
 const hitWindowMs = 10 * minuteMs
 
 // sessionTip is the last call of an inferred session.
@@ -133,7 +132,7 @@ type sessionTip struct {
 	isContinued bool
 }
 
-// tipBucket holds the calls whose prompt or answer has numBlocks whole blocks, oldest first.
+// tipBucket holds the calls whose prompt, alone or with the output, has numBlocks whole blocks, oldest first.
 type tipBucket struct {
 	numBlocks int32
 	tips      []*sessionTip
@@ -150,7 +149,7 @@ func (b *tipBucket) trim(nowMs float64) {
 	}
 }
 
-// tipIndex indexes the recent calls that no other has continued. It is sorted by blocks.
+// tipIndex holds the recent calls that a later call may continue. Its buckets are sorted by numBlocks.
 type tipIndex []*tipBucket
 
 func (index tipIndex) search(tokens int32) (int, bool) {
@@ -171,8 +170,9 @@ func (index *tipIndex) add(t *sessionTip) {
 	}
 }
 
-// take removes and returns the call that a hit continues, or nil. That is the latest or the oldest one whose
-// prompt or answer ended within a step of the cache after the hit, or else the shortest that is long enough.
+// take returns the call that a hit of cached tokens continues, or nil, and marks the call as continued. It prefers a
+// call whose prompt or output ends less than one cache step after the hit: the latest such call, or the oldest if
+// prefersOldest is set. Otherwise it takes the shortest call that covers the hit.
 func (index *tipIndex) take(cached, step int32, nowMs float64, prefersOldest bool) (best *sessionTip) {
 	i, _ := index.search(cached)
 	for i < len(*index) {

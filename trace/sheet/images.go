@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// imageNamespace is what may precede the name of a count of images. Those of an answer are no part of the prompt.
+// imageNamespace matches what may precede the name of an image count. It has no prefixes for the output, because an
+// answer's images are not part of the prompt.
 var imageNamespace = regexp.MustCompile(`^(` + exporterPrefixes +
 	`|usageobject|usagedetails|(prompt|input)(tokens?details)?)*$`)
 
@@ -17,10 +18,10 @@ var imageNamespace = regexp.MustCompile(`^(` + exporterPrefixes +
 type rowImages struct {
 	count, tokens int32
 	addedToPrompt bool   // the tokens exceeded the prompt, and were added to it
-	invalidColumn string // the column of a value that is no count
+	invalidColumn string // the name of a column whose value is not a valid count
 }
 
-// readImages reads the images of a row that has its lengths.
+// readImages reads a row's image count and image tokens. The row's lengths must have been read.
 func (r *rowReader) readImages(file *fileLayout, row *logRow) {
 	readCount := func(m columnMeaning) int32 {
 		text := file.cellFor(m, r.cells)
@@ -43,7 +44,6 @@ func (r *rowReader) readImages(file *fileLayout, row *logRow) {
 	}
 }
 
-// attach gives a call the images.
 func (r *rowImages) attach(n *trace.Node, slab *trace.Slab) {
 	if r.count == 0 && r.tokens == 0 {
 		return
@@ -55,7 +55,7 @@ func (r *rowImages) attach(n *trace.Node, slab *trace.Slab) {
 	n.Details.ImageTokens = r.tokens
 }
 
-// imageStats counts the rows whose images were not taken as they stand.
+// imageStats counts the rows whose image tokens were added to the prompt, or whose image cells are invalid.
 type imageStats struct {
 	numAddedToPrompt, numInvalid int
 	invalidColumn                string

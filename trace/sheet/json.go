@@ -15,7 +15,7 @@ func isJSON(head []byte) bool {
 // SniffJSON reports whether head holds JSON rows with token counts that the Mooncake
 // reader would refuse or misread, because they have other names or another clock.
 func SniffJSON(head []byte) bool {
-	first, _, _ := bytes.Cut(head, []byte("\n")) // the first line of most Mooncake files spares the search
+	first, _, _ := bytes.Cut(head, []byte("\n")) // most Mooncake files can be ruled out by their first line
 	if !isJSON(head) || gjson.GetBytes(first, "hash_ids").IsArray() {
 		return false
 	}
@@ -31,7 +31,9 @@ func SniffJSON(head []byte) bool {
 	switch {
 	case !hasEither("input_length", "input_tokens") || !hasEither("output_length", "output_tokens"):
 		return true
-	case slices.ContainsFunc(columns.Names, func(name string) bool { return strings.HasPrefix(name, "hash_ids.") }): // RAGPulse's ids of passages
+
+	// In RAGPulse, hash_ids is an object with the ids of passages.
+	case slices.ContainsFunc(columns.Names, func(name string) bool { return strings.HasPrefix(name, "hash_ids.") }):
 		return true
 	case !columns.hasRole(roleArrival) || hasEither("delay", "delay_ms"):
 		return false
@@ -49,8 +51,9 @@ func SniffJSON(head []byte) bool {
 	return !hasEither("timestamp", "created_time") || (hasOtherUnit && hasEither("input_tokens", ""))
 }
 
-// SniffLog reports whether head holds Mooncake rows that are also a request log, because they have
-// no field that only that format reads, and whether some field then says more about a row.
+// SniffLog inspects the Mooncake rows in head. isLog reports whether they can also be read as a request log, because
+// they have token counts and no field that only the Mooncake reader uses. saysMore reports whether such a log also has
+// fields that add information, such as cached tokens or a warm-up flag.
 func SniffLog(head []byte) (isLog, saysMore bool) {
 	if !isJSON(head) || bytes.Contains(head, []byte(`"hash_ids"`)) {
 		return false, false

@@ -32,8 +32,8 @@ func (f *logFormat) filterByModel(row *logRow) error {
 	return trace.LeaveOut(trace.OtherModel)
 }
 
-// filterDuplicate leaves out a row that repeats an earlier one. Validation reads the rows in order, so it
-// meets the first of them first.
+// filterDuplicate leaves out a row that repeats an earlier one. Validation reads the rows in order, so the first row
+// that it sees with a repeated identity is recorded as the original.
 func (f *logFormat) filterDuplicate(row *logRow) error {
 	first, isRepeated := f.firstRowByIdentity[row.identityHash]
 	switch {
@@ -51,7 +51,7 @@ type logStats struct {
 	identityHashes, sessionHashes []uint64 // a hash for each row that has one
 	models                        readerkit.ModelCounts
 	evidenceByModel               map[string]*usage.Evidence
-	traceIDs                      []uint64 // the first different ones, up to manyTraces
+	traceIDs                      []uint64 // the first distinct ones, up to manyTraces
 	overlaps                      overlapCounts
 	exports                       exportsByFile
 	images                        imageStats
@@ -66,12 +66,13 @@ type logStats struct {
 
 	numAddedCached, numAddedReasoning, numReasoningFromTotal int // rows, as in [logRow]
 	numMultiRunRows                                          int // rows with several runs of a model
-	numFailedAnswers                                         int // rows that have a part of their answer
+	numFailedAnswers                                         int // rows that failed after some output
 	numWithCachedCount                                       int // rows that state their cached tokens
 	cachedTokens                                             int64
 }
 
-// manyTraces is the number of traces from which one session for all of them is no conversation.
+// manyTraces is the number of distinct trace ids from which a session id on all rows no longer counts as a
+// conversation.
 const manyTraces = 3
 
 func newLogStats() logStats {
@@ -134,7 +135,7 @@ func (s *logStats) add(row *logRow) {
 	}
 }
 
-// countDuplicates sorts hashes and counts those that occur more than once.
+// countDuplicates returns the number of occurrences of each hash that occurs more than once. It sorts hashes in place.
 func countDuplicates(hashes []uint64) map[uint64]int32 {
 	slices.Sort(hashes)
 	counts := map[uint64]int32{}
@@ -146,7 +147,7 @@ func countDuplicates(hashes []uint64) map[uint64]int32 {
 	return counts
 }
 
-// applyStats applies what only all rows together show, and asks for another pass if that changes any.
+// applyStats draws the conclusions that need all rows, and asks for another pass if they change how rows are read.
 func (f *logFormat) applyStats(stats *logStats) {
 	f.detectEndStamps(stats.timings)
 
@@ -188,7 +189,8 @@ func (f *logFormat) applyStats(stats *logStats) {
 	f.advanceLenderPasses(stats)
 }
 
-// noteCacheEvidence notes the cached tokens that were added although no name asked for it.
+// noteCacheEvidence adds notes on cached tokens that were added to prompts because of the rows' counts, and not because
+// of a column's name.
 func (s *logStats) noteCacheEvidence(report *trace.Report) {
 	numCorrected := 0
 	for _, model := range slices.Sorted(maps.Keys(s.evidenceByModel)) {
@@ -222,7 +224,7 @@ func failedNote(rows int) string {
 		" failed during the output, as by a timeout, and only the logged part is replayed, so the whole outputs would take longer"
 }
 
-// addNotes notes the models, and the counts that differ from the file's.
+// addNotes adds notes on the log's models, on corrected counts, and on rows that may have been misread.
 func (s *logStats) addNotes(report *trace.Report) {
 	switch {
 	case len(s.models) > 1:

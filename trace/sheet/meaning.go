@@ -31,7 +31,7 @@ const (
 	colImageCount
 	colImageTokens
 	colEndpoint  // the method, the path or the type of a call
-	colSpanKind  // the kind of a span; only an exporter's description names it
+	colSpanKind  // the kind of a span; found only through an exporterSpec
 	colModelRuns // the entries of Anthropic's usage.iterations
 	numMeanings
 )
@@ -61,8 +61,8 @@ var meaningNames = [numMeanings][]string{
 	colModelRuns: columnKeys(`usage_iterations usage_object_iterations`),
 }
 
-// What may precede such a name, as in usage.prompt_tokens_details.cached_tokens. Only a part of a
-// count may follow the name of that count.
+// exporterPrefixes may precede a known column name, as in usage.total_tokens. The name of a count may precede only a
+// part of that count, as in usage.prompt_tokens_details.cached_tokens, so such names are added in partNamespace.
 const exporterPrefixes = `span|attributes|request|response|message|body|genai|llm|litellm|usage|metadata|metrics|num|n`
 
 var (
@@ -224,7 +224,7 @@ var (
 		`(?i)miss|bypass|refresh|disabled|expired|partial|^(no|un)|^(false|f|n|off|[\d.]*)$`)
 )
 
-// noteUnknownCacheStatus notes a state of the response cache that the reader does not know.
+// noteUnknownCacheStatus remembers the first response cache status that means neither hit nor miss, for a later note.
 func (r *rowReader) noteUnknownCacheStatus(file *fileLayout) {
 	text := file.cellFor(colResponseCache, r.cells)
 	if text == "" || file.exporter != genericExporter || file.options.Logged || r.stats.unknownCacheStatus != "" {
@@ -252,10 +252,7 @@ func (f *fileLayout) isResponseHit(row *logRow, cells []string) bool {
 
 func isTrue(cell string) bool {
 	return cell != "" &&
-		slices.Contains(
-			[]string{"true", "t", "yes", "1", "hit"},
-			strings.ToLower(table.NormalizeBool(cell)),
-		)
+		slices.Contains([]string{"true", "t", "yes", "1", "hit"}, strings.ToLower(table.NormalizeBool(cell)))
 }
 
 // addNote adds a note to the report once. Unless noteList is nil, it also adds the note to that list, such as

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// measureKind is what a column says about how a request was served. Such columns change no simulation,
-// so a cell that cannot be read is unknown instead of an error.
+// measureKind is what a column says about how a request was served. Such columns are optional, so a cell that cannot be
+// read counts as unknown and is not an error.
 type measureKind int
 
 const (
@@ -27,7 +27,7 @@ const (
 	measureEnd                           // likewise
 	measureInstance
 	measureStatus    // a word or an HTTP status
-	measureError     // anything but nothing means a failure
+	measureError     // a failure, unless the cell is null or in noErrorValues
 	measureSucceeded // true or false
 	measureCancelled // true or false
 	numMeasures
@@ -84,8 +84,8 @@ type measureColumns struct {
 	withGuessedUnit []measureKind              // the durations whose unit is not stated
 
 	stampsMayBeEnds bool    // no column says whether the arrival column holds starts or ends
-	stampsAreEnds   bool    // it holds ends, from which the latencies are subtracted
-	stepMs          float64 // the step of its clock, or 0
+	stampsAreEnds   bool    // the arrival column holds ends, from which the latencies are subtracted
+	stepMs          float64 // the step of the arrival column's clock if it is coarse, or 0
 }
 
 func (m *measureColumns) has(measure measureKind) bool { return len(m.columns[measure]) > 0 }
@@ -94,7 +94,7 @@ func (m *measureColumns) isTimed() bool {
 	return m.has(measureTTFT) || m.has(measureLatency) || m.has(measureFirstToken) || m.has(measureEnd)
 }
 
-// hasAnyValue reports whether a row has a value for one of the measures. m may be nil.
+// hasAnyValue reports whether a row has a value other than null or 0 for one of the measures. m may be nil.
 func (m *measureColumns) hasAnyValue(cells []string, measures ...measureKind) bool {
 	isFilled := func(column int) bool { return !isMissing(cells[column]) && cells[column] != "0" }
 	return m != nil &&
@@ -103,7 +103,7 @@ func (m *measureColumns) hasAnyValue(cells []string, measures ...measureKind) bo
 		})
 }
 
-// findMeasureColumns finds the columns of measures by their names.
+// findMeasureColumns goes by the names of the columns. [fileLayout.findMeasures] also checks their values.
 func (c *columnSet) findMeasureColumns() *measureColumns {
 	measures, ranks := &measureColumns{}, make([]int, len(c.Keys))
 	for i, key := range c.Keys {
@@ -135,7 +135,7 @@ func (c *columnSet) findMeasureColumns() *measureColumns {
 	return measures
 }
 
-// namesMeasuredTimes reports whether a column is named like a duration that was measured.
+// namesMeasuredTimes reports whether a file has arrivals, and a column that is named like a TTFT or a latency.
 func (c *columnSet) namesMeasuredTimes() bool {
 	if !c.hasRole(roleArrival) {
 		return false
@@ -185,7 +185,8 @@ func (f *fileLayout) findMeasures(head []byte) *measureColumns {
 // sampleDateOrder returns the order in which the dates of the first rows can be read.
 func (f *fileLayout) sampleDateOrder() table.DateOrder { return cmp.Or(f.dateOrder, table.DayFirst) }
 
-// keepOnlyOutcomes returns only the columns that say whether a request failed, or nil.
+// keepOnlyOutcomes reduces m to the columns that say whether a request failed. It returns nil if there are none, or if
+// gaps are not filled.
 func (f *fileLayout) keepOnlyOutcomes(m *measureColumns) *measureColumns {
 	// The measures before measureStatus are the times and the instance.
 	clear(m.columns[:measureStatus])
@@ -195,8 +196,8 @@ func (f *fileLayout) keepOnlyOutcomes(m *measureColumns) *measureColumns {
 	return m
 }
 
-// adoptOutcomes reads the instances and the outcomes that only later rows have. Times stay as they are, because the
-// first rows decide their units.
+// adoptOutcomes adds the instance and outcome columns that first appeared in later rows. The time columns stay as they
+// are, because the first rows decide their units.
 func (f *fileLayout) adoptOutcomes() {
 	current := f.findMeasureColumns()
 	if f.measures == nil || !f.measures.isTimed() {
@@ -206,7 +207,7 @@ func (f *fileLayout) adoptOutcomes() {
 	copy(f.measures.columns[measureInstance:], current.columns[measureInstance:])
 }
 
-// median returns the median of a value of the rows, without NaN. It is NaN if none is left.
+// median returns the median of valueOf over the rows, ignoring NaN. It returns NaN if no value is left.
 func median(rows [][]string, valueOf func(cells []string) float64) float64 {
 	var values []float64
 	for _, cells := range rows {
@@ -221,8 +222,8 @@ func median(rows [][]string, valueOf func(cells []string) float64) float64 {
 	return values[len(values)/2]
 }
 
-// The shortest usual times. Each unit is a thousand times the next, so one unit puts a time between
-// such a bound and its thousandfold.
+// Lower bounds on usual durations, from which units are guessed. The units differ by factors of 1000, so only one unit
+// puts a number between a bound and 1000 times that bound.
 const (
 	minUsualTPOTMs = 1
 	minUsualTTFTMs = 10
@@ -239,8 +240,8 @@ func unitFor(number, minMs float64) *timeUnit {
 	return seconds
 }
 
-// findUnits gives each duration the unit that its name states, or else the one in which it is usual.
-// A TTFT takes the unit of the latency if that is possible.
+// findUnits gives each duration the unit that the header states, or else the unit that makes its median a usual value.
+// A TTFT without a stated unit takes the latency's unit if the result is plausible.
 func (f *fileLayout) findUnits(measures *measureColumns, rows [][]string) {
 	medianOf := func(measure measureKind, perToken bool) float64 {
 		return median(rows, func(cells []string) float64 {
@@ -262,18 +263,14 @@ func (f *fileLayout) findUnits(measures *measureColumns, rows [][]string) {
 		}
 		column := measures.columns[measure][0]
 		_, _, measures.units[measure] = measureOf(f.Keys[column])
-		measures.units[measure] = cmp.Or(
-			measures.units[measure],
-			unitOfName(f.Names[column]),
-			f.unitBelow(column),
-		)
+		measures.units[measure] = cmp.Or(measures.units[measure], unitOfName(f.Names[column]), f.unitBelow(column))
 		if measures.units[measure] != nil {
 			continue
 		}
 
 		number := medianOf(measure, measure == measureLatency)
 		measures.units[measure] = unitFor(number, minUsualTPOTMs)
-		if !math.IsNaN(number) { // otherwise the cells have units, or nothing
+		if !math.IsNaN(number) { // otherwise the cells are empty or state their own units
 			measures.withGuessedUnit = append(measures.withGuessedUnit, measure)
 		}
 		if measure != measureTTFT {
@@ -310,7 +307,7 @@ func (f *fileLayout) msSinceArrival(cells []string, column int, order table.Date
 	return float64(to.Sub(from)) / float64(time.Millisecond)
 }
 
-// durationMs reads a cell such as 72, "72 ms" or "1m3.5s" in ms. It is NaN for any other.
+// durationMs converts a cell such as 72, "72 ms" or "1m3.5s" to ms. It returns NaN for a missing or unreadable cell.
 func (m *measureColumns) durationMs(file *fileLayout, measure measureKind, cells []string) float64 {
 	if !m.has(measure) {
 		return math.NaN()
@@ -334,7 +331,7 @@ type servingResult struct {
 	finish            string // "" if it completed
 }
 
-// readServingResult reads how a row's request was served.
+// readServingResult sets row.result, and backdates the row if its timestamp is an end.
 func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace.Slab) {
 	measures := file.measures
 	if measures == nil {
@@ -357,20 +354,18 @@ func (r *rowReader) readServingResult(file *fileLayout, row *logRow, slab *trace
 	result.ttftMs = readMs(measureTTFT, measureFirstToken)
 	result.latencyMs = readMs(measureLatency, measureEnd)
 	if tpotMs := measures.durationMs(file, measureTPOT, r.cells); math.IsNaN(result.latencyMs) &&
-		tpotMs > 0 &&
-		tpotMs < maxOffsetMs {
+		tpotMs > 0 && tpotMs < maxOffsetMs {
 		result.latencyMs = result.ttftMs + float64(tpotMs*float64(row.outputTokens-1))
 	}
 
 	file.backdate(row, result.latencyMs)
-	if row.lacksCounts { // the times are not those of the borrowed lengths
+	if row.lacksCounts { // the measured times do not belong to the lengths that it will borrow
 		result.ttftMs = math.NaN()
 		result.latencyMs = math.NaN()
 	}
 
 	result.finish = measures.finishReason(r.cells)
-	if measures.has(measureInstance) &&
-		!slices.Contains(nullSpellings, r.cells[measures.columns[measureInstance][0]]) {
+	if measures.has(measureInstance) && !slices.Contains(nullSpellings, r.cells[measures.columns[measureInstance][0]]) {
 		result.instance = slab.Text(textfile.ToUTF8([]byte(lastUpstream(r.cells[measures.columns[measureInstance][0]]))))
 	}
 }
@@ -382,7 +377,7 @@ func lastUpstream(cell string) string {
 	return strings.TrimSpace(cell[strings.LastIndexByte(cell, ',')+1:])
 }
 
-// attachResult gives a call its outcome, and in a timed log the times that its row measured.
+// attachResult copies the row's outcome to a call and, if isTimed is set, its measured times.
 func (r *logRow) attachResult(n *trace.Node, isTimed bool, slab *trace.Slab) {
 	if !isTimed && r.result.finish == "" {
 		return
@@ -410,7 +405,7 @@ func (m *measureColumns) usedColumns() (columns []int) {
 		return nil
 	}
 	for measure, list := range m.columns {
-		// Of a time or the instance only the best column is read, but of an outcome all columns are.
+		// For a time or the instance, only the best column is read. For an outcome, all columns are read.
 		if measureKind(measure) < measureStatus {
 			list = list[:min(1, len(list))]
 		}

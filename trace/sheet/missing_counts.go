@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Gateways often log a streamed answer with missing or zero counts. Such a row was load all the same, so it
-// keeps its arrival and borrows the lengths that it lacks.
+// Gateways often log a streamed answer with missing or zero counts. Such a request still loaded the servers, so its row
+// keeps its arrival and borrows the missing lengths from a row with counts, called a lender.
 
 // nonGenerationPattern matches the methods, paths and call types of the rows that no model answers with tokens.
 var nonGenerationPattern = regexp.MustCompile(`(?i)^(get|head|options|delete)\b|health|metrics|/models/?$|embed|rerank|moderation|mcp|tokenize|count_?tokens|image|audio|speech|transcription`)
@@ -33,8 +33,8 @@ func (r *rowReader) isNonGenerationCall(file *fileLayout, line []byte) bool {
 	})
 }
 
-// mayBorrowLengths reports whether the rows of a file may borrow lengths. Published traces and the results of runs
-// mean their zeros.
+// mayBorrowLengths reports whether the rows of a file may borrow lengths. In published traces and in the results of
+// runs, a count of 0 is real.
 func (f *logFormat) mayBorrowLengths(file *fileLayout) bool {
 	return f.options.fillsGaps() && !f.options.Seconds && file.resultIDColumn < 0 && !f.lenders.isEmpty
 }
@@ -45,7 +45,8 @@ func (r *rowReader) wasServedWithoutCounts(file *fileLayout, row *logRow, line [
 		return false
 	}
 
-	needsModel := file.hasMeaning(colModel) || file.hasMeaning(colParentID) // the rows of tools and of messages name none
+	// Rows for tools and messages name no model.
+	needsModel := file.hasMeaning(colModel) || file.hasMeaning(colParentID)
 	lacksModel := needsModel && row.model == "" && row.inputTokens == 0 && row.outputTokens == 0
 	if row.hasTotalLabel || lacksModel || r.isNonGenerationCall(file, line) {
 		return false
@@ -69,17 +70,17 @@ func (r *rowReader) wasServedWithoutCounts(file *fileLayout, row *logRow, line [
 	return isBlank(roleInput) && (row.outputTokens > 0 || !isOtherLine)
 }
 
-// tokenCounts holds the token counts of a row. Its cached tokens are -1 if they are unknown.
+// tokenCounts holds the lengths of a lender. cached is -1 if unknown.
 type tokenCounts struct{ input, output, cached int32 }
 
-// peerGroup identifies rows that resemble each other. The zero value stands for all rows.
+// peerGroup identifies rows that resemble each other. The zero value is the group of all rows.
 type peerGroup struct {
 	model, class string
 	isLaterTurn  bool
 	isSubset     bool
 }
 
-// peerGroupsOf returns the rows from which a row would borrow, best first.
+// peerGroupsOf returns the groups that a row lends to or borrows from, the most specific first.
 func peerGroupsOf(row *logRow, isLaterTurn bool) [2]peerGroup {
 	return [2]peerGroup{{row.model, row.class, isLaterTurn, true}, {}}
 }
@@ -92,7 +93,7 @@ const (
 
 // reservoir holds a uniform sample of some rows (algorithm R of Vitter, ACM TOMS 11, 1985).
 type reservoir struct {
-	counts  []tokenCounts // sorted by prompt, once validation has ended
+	counts  []tokenCounts // sorted by input, once the lenders are collected
 	numSeen uint64
 }
 
@@ -108,10 +109,14 @@ func (r *reservoir) add(counts tokenCounts) {
 // lenderPool holds the rows with counts, which lend their lengths. Only a log in which some rows lack counts collects
 // them, in a further pass.
 type lenderPool struct {
-	samples             map[peerGroup]*reservoir
-	hasCountsByID       map[uint64]bool // by the hashed id of a row that lacks counts: a row with counts has that id too
-	modelsWithoutOutput map[string]bool // by the model of a row that lacks counts: no row has its output, as for embeddings
-	isEmpty             bool            // no row has counts
+	samples map[peerGroup]*reservoir
+
+	// hasCountsByID has the hashed id of each borrower. The value is true if a row with counts has the same id.
+	hasCountsByID map[uint64]bool
+
+	// modelsWithoutOutput has the borrowers' models for which no row has both counts, such as embedding models.
+	modelsWithoutOutput map[string]bool
+	isEmpty             bool // no row has counts
 }
 
 func newLenderPool() lenderPool {
@@ -122,7 +127,7 @@ func newLenderPool() lenderPool {
 	}
 }
 
-// addBorrower notes a row that will borrow.
+// addBorrower registers the model and the id of a row without counts, for the next pass to look for among the lenders.
 func (l *lenderPool) addBorrower(row *logRow) {
 	l.modelsWithoutOutput[strings.Clone(row.model)] = true
 	if row.idHash != 0 {
@@ -130,7 +135,7 @@ func (l *lenderPool) addBorrower(row *logRow) {
 	}
 }
 
-// add notes a row with counts.
+// add registers a row with counts as a lender.
 func (l *lenderPool) add(row *logRow, isLaterTurn bool) {
 	delete(l.modelsWithoutOutput, row.model)
 	if _, isAwaited := l.hasCountsByID[row.idHash]; isAwaited {
@@ -151,8 +156,8 @@ func (l *lenderPool) add(row *logRow, isLaterTurn bool) {
 	}
 }
 
-// advanceLenderPasses asks for a pass that collects the lenders, and after that for one which leaves out the rows that
-// they show to be no requests.
+// advanceLenderPasses asks for two more passes if some rows lack counts. The first collects the lenders. The second
+// lends their lengths, and leaves out the borrowers that have turned out to be duplicates or to generate nothing.
 func (f *logFormat) advanceLenderPasses(stats *logStats) {
 	switch {
 	case f.needsReread || stats.numLackingCounts == 0 || f.lenders.samples != nil:
@@ -164,9 +169,7 @@ func (f *logFormat) advanceLenderPasses(stats *logStats) {
 		f.lenders.isEmpty = len(f.lenders.samples) == 0
 		f.pendingLenders = nil
 		for _, sample := range f.lenders.samples {
-			slices.SortStableFunc(sample.counts, func(a, b tokenCounts) int {
-				return cmp.Compare(a.input, b.input)
-			})
+			slices.SortStableFunc(sample.counts, func(a, b tokenCounts) int { return cmp.Compare(a.input, b.input) })
 		}
 	}
 	f.needsReread = true
@@ -178,7 +181,8 @@ type borrowState struct {
 	numLoans      map[*reservoir]int
 }
 
-// collectOrBorrowLengths collects the lengths of a row, or gives it those that it lacks.
+// collectOrBorrowLengths adds a row with counts to the lenders, in the pass that collects them. In later passes, it
+// fills in the lengths of a row without counts.
 func (r *rowReader) collectOrBorrowLengths(row *logRow) {
 	f := r.format
 	if f.pendingLenders == nil && f.lenders.samples == nil {
@@ -192,9 +196,7 @@ func (r *rowReader) collectOrBorrowLengths(row *logRow) {
 		f.pendingLenders.add(row, isLaterTurn)
 	case f.pendingLenders == nil && row.lacksCounts:
 		groups := peerGroupsOf(row, isLaterTurn)
-		r.borrowLengths(row,
-			cmp.Or(f.lenders.samples[groups[0]], f.lenders.samples[groups[1]]),
-			contextTokens)
+		r.borrowLengths(row, cmp.Or(f.lenders.samples[groups[0]], f.lenders.samples[groups[1]]), contextTokens)
 	}
 
 	if row.session != "" {
@@ -202,8 +204,9 @@ func (r *rowReader) collectOrBorrowLengths(row *logRow) {
 	}
 }
 
-// borrowLengths fills in the counts that a row lacks. Multiples of the golden ratio are spread evenly, so the loans
-// have the lenders' distribution. A later turn adds the lender's new tokens to the context of its own session.
+// borrowLengths fills in the counts that a row lacks. It picks lenders by the fractional parts of multiples of the
+// golden ratio. These are spread evenly, so the borrowed lengths have the lenders' distribution. A later turn adds the
+// lender's uncached tokens to the context of its own session.
 func (b *borrowState) borrowLengths(row *logRow, lenders *reservoir, contextTokens int32) {
 	b.numLoans[lenders]++
 	_, quantile := math.Modf(float64(math.Phi * float64(b.numLoans[lenders])))
@@ -221,8 +224,8 @@ func (b *borrowState) borrowLengths(row *logRow, lenders *reservoir, contextToke
 		newTokens = max(1, lender.input-lender.cached)
 	}
 
-	// The prompt continues its session unless the lender's was mostly uncached. It is no longer than the longest
-	// lender's.
+	// The prompt continues its session, unless the lender's prompt was mostly uncached. Its length is capped at the
+	// longest prompt of any lender.
 	isHit := lender.cached < 0 || lender.cached >= newTokens
 	if contextTokens > 0 && isHit {
 		row.inputTokens = min(contextTokens+newTokens, lenders.counts[len(lenders.counts)-1].input)
@@ -232,7 +235,7 @@ func (b *borrowState) borrowLengths(row *logRow, lenders *reservoir, contextToke
 	}
 }
 
-// filterUncountedDuplicate leaves out a row without counts whose request has another row with them.
+// filterUncountedDuplicate leaves out a row without counts if another row with the same request id has counts.
 func (f *logFormat) filterUncountedDuplicate(row *logRow) error {
 	if row.lacksCounts && f.lenders.hasCountsByID[row.idHash] {
 		return trace.LeaveOut(trace.Duplicate)

@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// WithTimes adds the measured times in the rows of inputs to base, which the Mooncake reader has made of
-// them. The requests stay as they are. It returns base itself if the rows have no such times, or if turns
-// wait for each other, because their ends would move the turns.
+// WithTimes adds the measured times in the rows of inputs to base, the trace that the Mooncake reader made from the
+// same inputs. The requests stay as they are. It returns base itself if the rows have no such times, or if turns wait
+// for each other, because recorded end times would shift the later turns.
 func WithTimes(base trace.Trace, inputs []*trace.Input, options Options) (trace.Trace, error) {
 	userNamedColumns := options.Columns != Columns{}
 	if !base.Report().Independent {

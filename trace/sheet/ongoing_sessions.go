@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// minOngoingSessions is the number of sessions that tells running traffic from chance.
+// minOngoingSessions is how many sessions must seem to have begun before the log, to rule out chance.
 const minOngoingSessions = 10
 
 // earlyCall is a call of a log's first ten minutes.
@@ -23,12 +23,13 @@ type earlyCalls []earlyCall
 // firstRows holds the first rows of the sessions in a log without cached tokens.
 type firstRows struct {
 	p95ThinkMs      float64
-	meanAddedTokens int32        // of a later turn
-	early           []*earlyCall // within that think time
-	laterInputs     []int32      // of the others, sorted
+	meanAddedTokens int32        // the mean number of new prompt tokens in a later turn
+	early           []*earlyCall // the first rows within p95ThinkMs of the log's start
+	laterInputs     []int32      // the prompt lengths of the other first rows, sorted
 }
 
-// firstRows is empty if no call continues a session.
+// firstRows splits the sessions' first calls into early and later ones. The result is empty if no call continues a
+// session.
 func (e earlyCalls) firstRows() (rows firstRows) {
 	var gapsMs []float64
 	var addedTokens int64
@@ -57,8 +58,9 @@ func (e earlyCalls) firstRows() (rows firstRows) {
 	return rows
 }
 
-// guessHistories finds the ongoing sessions in a log without cached tokens. They appear within one think time,
-// and have longer prompts than the sessions that begin later. Each adds as many tokens as the mean later turn.
+// guessHistories finds the sessions that began before a log without cached tokens. Such sessions appear within one
+// think time of the log's start, and have longer prompts than the sessions that begin later. All but meanAddedTokens of
+// such a first prompt is taken to be history.
 func (e earlyCalls) guessHistories() {
 	rows := e.firstRows()
 	if len(rows.laterInputs) < minOngoingSessions {
@@ -76,32 +78,30 @@ func (e earlyCalls) guessHistories() {
 	}
 }
 
-// withWarmStart returns a copy in which sessions begin at a steady rate, if they appear at least twice as often in the
-// first think time as later. The surplus, those with the longest prompts, then began before the log. A load test that
-// starts all its users looks the same, so this is only a sensitivity case.
+// withWarmStart returns a copy that assumes a steady rate of new sessions. If sessions appear at least twice as often
+// in the first think time as later, the surplus sessions, those with the longest prompts, are taken to have begun
+// before the log. A load test that starts all its users at once looks the same, so this is only a sensitivity case.
 func (e earlyCalls) withWarmStart() earlyCalls {
 	e = slices.Clone(e)
 	rows := e.firstRows()
 	expectedNew := 0
 	if later := len(rows.laterInputs); later > 0 {
-		expectedNew = int(float64(later) * rows.p95ThinkMs /
-			(e[len(e)-1].offsetMs - rows.p95ThinkMs))
+		expectedNew = int(float64(later) * rows.p95ThinkMs / (e[len(e)-1].offsetMs - rows.p95ThinkMs))
 	}
 	if 2*expectedNew > len(rows.early) {
 		return e
 	}
 
-	slices.SortStableFunc(rows.early, func(a, b *earlyCall) int {
-		return cmp.Compare(a.inputTokens, b.inputTokens)
-	})
+	slices.SortStableFunc(rows.early, func(a, b *earlyCall) int { return cmp.Compare(a.inputTokens, b.inputTokens) })
 	for _, c := range rows.early[expectedNew:] {
 		c.Tokens = c.inputTokens - rows.meanAddedTokens
 	}
 	return e
 }
 
-// ongoingSessions returns how many sessions began before the log, and [trace.Report].OpeningMs. Both are 0 unless their
-// histories crowd the first half of the early calls' period, and add a tenth to its prefills.
+// ongoingSessions returns how many sessions began before the log, and [trace.Report].OpeningMs. Both are 0 unless there
+// are at least minOngoingSessions, concentrated in the first half of the early calls' period: the history tokens of
+// that half must exceed those of the second half by over a tenth of the first half's prefill tokens.
 func (e earlyCalls) ongoingSessions() (sessions int, openingMs float64) {
 	const thinkTimes = 4
 	var excessTokens, prefillTokens int64
@@ -115,7 +115,6 @@ func (e earlyCalls) ongoingSessions() (sessions int, openingMs float64) {
 			openingMs = min(spanMs, thinkTimes*c.offsetMs)
 		}
 
-		// Only the surplus of the first half's histories over those of the second half counts.
 		if 2*c.offsetMs < spanMs {
 			excessTokens += historyTokens
 			prefillTokens += int64(c.inputTokens - c.Tokens)

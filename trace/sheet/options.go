@@ -29,8 +29,8 @@ type Options struct {
 	Logged bool
 	// Milliseconds is the unit to guess for times that count from the start, in place of seconds.
 	Milliseconds bool
-	// Seconds says that the publisher documents seconds, so that reading the times so is no guess. The
-	// times and the counts of a published trace stay as they are.
+	// Seconds says that the trace's publisher documents its times as seconds, so the unit is not reported as a guess.
+	// The times and the counts of a published trace stay as they are.
 	Seconds bool
 
 	timesOnly bool // another reader takes the rows' hash_ids
@@ -44,16 +44,14 @@ func Idle(blockSize int, ids, cover string) error {
 	return readerkit.RejectBlockOptions(blockSize, ids, cover, "a table has no block ids")
 }
 
-// validateFor returns a setting error for each option that a file gives nothing to act on.
+// validateFor returns a setting error for each option that needs a column which the file lacks.
 func (o *Options) validateFor(file *fileLayout) error {
 	var problems setting.Problems
 	fileName := file.headerPlace.File.Name()
 	needColumn := func(isSet bool, field, value, column string, m columnMeaning) {
 		if isSet && !file.hasMeaning(m) {
-			message := usererr.Needs(
-				usererr.Words("%s %q", usererr.This, value),
-				"a column "+column+", which "+fileName+" lacks",
-			).
+			message := usererr.Needs(usererr.Words("%s %q", usererr.This, value),
+				"a column "+column+", which "+fileName+" lacks").
 				Remedy("Name that column with %s, or remove %s.", flagFor(meaningSettingKeys[m], "FIELD"), usererr.This)
 			problems.Add(invalid.Setting(field, value, message))
 		}

@@ -47,7 +47,8 @@ type failedRequest struct {
 	clockMs     float64
 }
 
-// leaveOutFailure leaves out a row that ended without an answer, and keeps it for the report if it is a miss.
+// leaveOutFailure leaves out a row that ended without an answer. If the servers are to blame and the log has measured
+// times, it also keeps the row for [trace.Report].Failed.
 func (r *rowReader) leaveOutFailure(file *fileLayout, row *logRow) error {
 	if err := r.checkIsRequest(file, row); err != nil {
 		return err
@@ -61,12 +62,8 @@ func (r *rowReader) leaveOutFailure(file *fileLayout, row *logRow) error {
 		!math.IsNaN(row.timeMs)
 	if isListed && r.isFirstPass {
 		file.backdate(row, file.measures.durationMs(file, measureLatency, r.cells))
-		r.format.failures = append(r.format.failures, failedRequest{
-			row.place,
-			strings.Clone(row.class),
-			row.inputTokens,
-			r.clockMs(row),
-		})
+		r.format.failures = append(r.format.failures,
+			failedRequest{row.place, strings.Clone(row.class), row.inputTokens, r.clockMs(row)})
 	}
 	return trace.LeaveOut(reason)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Two exports of one log may cover the same period. Rows without an id are then known only by their
-// time, counts and names. Such rows also agree by chance, as those of two servers under one benchmark do,
-// so they count once only if most rows of the period that both files cover agree.
+// Two exports of one log may cover the same period. Rows without an id can then be matched only by their time, counts,
+// session, model, class and instance. Rows can also match by chance, as when two servers run the same benchmark. So
+// matching rows count as copies only if most rows match in the period that both files cover.
 
 // fileExport holds the rows of one file that have a time.
 type fileExport struct {
@@ -27,7 +27,7 @@ type fileExport struct {
 var clockStepsMs = []float64{60_000, 1000, 1, 0.001}
 
 type exportedRow struct {
-	contentHash, requestHash uint64 // the second is [logRow].requestHash
+	contentHash, requestHash uint64 // requestHash is as in [logRow]
 	timeMs                   float64
 	line                     int32
 	export                   *fileExport
@@ -60,13 +60,11 @@ func (e exportsByFile) add(row *logRow) {
 	for _, name := range []string{row.session, row.model, row.class, row.result.instance} {
 		hash = token.Chain(hash, token.Identity(name))
 	}
-	export.rows = append(export.rows,
-		exportedRow{uint64(hash), row.requestHash, row.timeMs, row.place.Line, export})
+	export.rows = append(export.rows, exportedRow{uint64(hash), row.requestHash, row.timeMs, row.place.Line, export})
 
 	// Refine the clock's step until this row's time falls on a step.
 	for _, stepMs := range clockStepsMs[1:] {
-		if export.stepMs > stepMs &&
-			math.Abs(math.Remainder(row.timeMs-export.firstMs, export.stepMs)) > 0.0005 {
+		if export.stepMs > stepMs && math.Abs(math.Remainder(row.timeMs-export.firstMs, export.stepMs)) > 0.0005 {
 			export.stepMs = stepMs
 		}
 	}
@@ -76,28 +74,26 @@ func (e exportsByFile) add(row *logRow) {
 	export.hasIDs = export.hasIDs || row.requestHash != 0
 }
 
-// findCopies finds the rows that another file has too. The file with the finer clock keeps them, or else the earlier.
+// findCopies fills crossFileCopies with the rows to leave out because another file has them too. The file with the
+// finer clock keeps its rows, or else the earlier file.
 func (f *logFormat) findCopies(exports exportsByFile) {
 	f.crossFileCopies = map[trace.Place]bool{}
 	var files []*fileExport
 	for _, in := range f.inputs {
 		if export := exports[in]; export != nil {
 			files = append(files, export)
-			slices.SortFunc(export.rows, func(a, b exportedRow) int {
-				return cmp.Compare(a.timeMs, b.timeMs)
-			})
+			slices.SortFunc(export.rows, func(a, b exportedRow) int { return cmp.Compare(a.timeMs, b.timeMs) })
 		}
 	}
 
-	slices.SortStableFunc(files, func(a, b *fileExport) int {
-		return cmp.Compare(a.stepMs, b.stepMs)
-	})
+	slices.SortStableFunc(files, func(a, b *fileExport) int { return cmp.Compare(a.stepMs, b.stepMs) })
 	f.findCopiesByID(files)
 
 	for i, export := range files {
 		for _, preferred := range files[:i] {
 			lines := export.commonLines(preferred)
-			// Under another NAME=VALUE the same text means other rows, and a file that is named twice is meant twice.
+			// Equal rows under different NAME=VALUE folders are different requests. A file that the user lists twice
+			// counts twice.
 			if lines == nil || export.file.Path() == preferred.file.Path() ||
 				fmt.Sprint(f.files[export.file].pathCells) != fmt.Sprint(f.files[preferred.file].pathCells) {
 				continue
@@ -118,10 +114,7 @@ func (f *logFormat) findCopiesByID(files []*fileExport) {
 			slices.DeleteFunc(slices.Clone(export.rows), func(r exportedRow) bool { return r.requestHash == 0 })...)
 	}
 	slices.SortStableFunc(rows, func(a, b exportedRow) int {
-		return cmp.Or(
-			cmp.Compare(a.requestHash, b.requestHash),
-			cmp.Compare(a.timeMs, b.timeMs),
-		)
+		return cmp.Or(cmp.Compare(a.requestHash, b.requestHash), cmp.Compare(a.timeMs, b.timeMs))
 	})
 
 	// The rows of one request are now adjacent. Of two copies, the one with the finer clock stays.
@@ -143,8 +136,8 @@ func (f *logFormat) findCopiesByID(files []*fileExport) {
 	}
 }
 
-// commonLines returns the lines of the rows that another export, whose clock is at least as fine, has too.
-// It returns nil if they may agree by chance.
+// commonLines returns the line numbers of e's rows that the other export has too, or nil if the matches may be chance.
+// The other export's clock must be at least as fine as e's.
 func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 	slackMs := 0.0
 	if e.stepMs > other.stepMs {
@@ -159,10 +152,7 @@ func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 	rows, otherRows :=
 		e.rowsBetween(fromMs-slackMs, toMs+slackMs, other),
 		other.rowsBetween(fromMs-slackMs, toMs+slackMs, e)
-	maxMatches := min(
-		len(e.rowsBetween(fromMs, toMs, other)),
-		len(other.rowsBetween(fromMs, toMs, e)),
-	)
+	maxMatches := min(len(e.rowsBetween(fromMs, toMs, other)), len(other.rowsBetween(fromMs, toMs, e)))
 	contents := map[uint64]bool{}
 	for len(rows) > 0 && len(otherRows) > 0 {
 		order := cmp.Compare(rows[0].contentHash, otherRows[0].contentHash)
@@ -193,7 +183,8 @@ func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 	return lines
 }
 
-// rowsBetween returns the rows of a period that no id tells from those of another export, sorted by content and time.
+// rowsBetween returns the rows of a period, sorted by content and time. If the other export has ids, it omits the rows
+// with an id, which findCopiesByID matches.
 func (e *fileExport) rowsBetween(fromMs, toMs float64, other *fileExport) []exportedRow {
 	indexAt := func(ms float64) int {
 		i, _ := slices.BinarySearchFunc(e.rows, ms, func(r exportedRow, ms float64) int {

@@ -7,15 +7,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
-// Gateways and clouds keep the usual names under parents of their own, such as Kong's ai.proxy.usage.prompt_tokens
-// and Vertex AI's full_response.usageMetadata.promptTokenCount. The parents of the prompt's count are then left
-// out of the keys of its neighbours.
+// Gateways and clouds nest the usual names under parents of their own, such as Kong's ai.proxy.usage.prompt_tokens and
+// Vertex AI's full_response.usageMetadata.promptTokenCount. The parents of the prompt tokens' field are then stripped
+// from the keys of the fields that share them, so that the usual names are recognized.
 
 // leafKey returns the key of a nested field's own name.
 func leafKey(name string) string { return table.Key(name[strings.LastIndexByte(name, '.')+1:]) }
 
-// findParentPrefix adopts the parents of the column of prompt tokens, if the user named it or only one ends in a known
-// name.
+// findParentPrefix sets parentPrefix and recomputes the keys, if the full name of the column of prompt tokens is not a
+// known one. The user must have named that column, or it must be the only one that ends in a known name.
 func (c *columnSet) findParentPrefix() {
 	if c.parentPrefix != "" || c.options.Logged || c.exporter != genericExporter {
 		return
@@ -26,7 +26,7 @@ func (c *columnSet) findParentPrefix() {
 	if len(columns) == 0 {
 		columns = c.rankedColumns(func(i int) int {
 			rank, _ := matchRole(roleInput, leafKey(c.Names[i]))
-			if !strings.Contains(leafKey(c.Names[i]), "token") { // lengths are also settings of benchmarks
+			if !strings.Contains(leafKey(c.Names[i]), "token") { // a name like input_len may be a benchmark's setting
 				return -1
 			}
 			return rank

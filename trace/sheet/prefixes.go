@@ -15,14 +15,14 @@ const blockSize = 16
 // maxRecentContexts limits the contexts of a session that a later prompt can extend.
 const maxRecentContexts = 32
 
-// callContext is the prompt and output of a call: the first blocks of an earlier context, and then
-// tokens of its own. These all have one id, so a later prompt can include the output although that
-// starts inside a block.
+// callContext is the prompt and output of a call: the first blocks of an earlier context, and then blocks of its own.
+// Its own blocks all have the same id, so a later prompt can include the output even though the output starts inside a
+// block.
 type callContext struct {
 	parent                   *callContext
 	id                       uint64
 	parentBlocks             int32 // leading blocks that come from the parent
-	inputTokens, totalTokens int32 // the second includes the output
+	inputTokens, totalTokens int32 // totalTokens includes the output
 	arrivalMs                float64
 }
 
@@ -65,11 +65,11 @@ type promptBuilder struct {
 	tips            tipIndex
 
 	onlyCounts bool    // calls get no content
-	warmFromMs float64 // from this time on, the log holds the recent calls
+	warmFromMs float64 // hitWindowMs after the log's start; later hits should have their source in the log
 	hits       hitCounts
 }
 
-// hitCounts says what became of the logged hits.
+// hitCounts counts how the logged cache hits were reproduced.
 type hitCounts struct {
 	numInferredTurns int   // calls whose session was inferred
 	lostTokens       int64 // cached tokens that no row explains
@@ -77,7 +77,7 @@ type hitCounts struct {
 	numAssumedHits, numAssumedMisses int
 	// The lost and the uncached tokens of the calls from [promptBuilder].warmFromMs on.
 	warmLostTokens, warmMissedTokens int64
-	earlyCalls                       earlyCalls // the calls before that
+	earlyCalls                       earlyCalls // the calls before warmFromMs
 	numOngoingSessions               int        // sessions that began before the log
 }
 
@@ -191,7 +191,8 @@ func (b *promptBuilder) addEarlyCall(n *trace.Node, parent *callContext, keepTok
 	b.hits.earlyCalls = append(b.hits.earlyCalls, c)
 }
 
-// enterSession numbers a call in its session and returns the session's history, or nil if it is alone.
+// enterSession sets a call's turn and returns its session's history. It returns nil if the call has no session, or is
+// the session's only call.
 func (b *promptBuilder) enterSession(n *trace.Node) *sessionHistory {
 	if n.Session == "" {
 		return nil
@@ -215,8 +216,8 @@ func (b *promptBuilder) enterSession(n *trace.Node) *sessionHistory {
 	return h
 }
 
-// inferSession puts a call into the session of the call that its hit continues, and returns that call. If there is
-// none, it starts a session, and returns nil.
+// inferSession puts n into the session of the earlier call that n's hit continues, and returns the earlier call's
+// context. If there is no such call, n starts a session and the result is nil.
 func (b *promptBuilder) inferSession(n *trace.Node, cached int32, arrivalMs float64) *callContext {
 	n.Session = cmp.Or(n.Session, n.ID)
 	if cached <= b.systemPromptTokens {
@@ -249,7 +250,7 @@ func (b *promptBuilder) countLostTokens(input, cached, keepTokens int32, arrival
 // resolveHit returns the context that a logged hit came from, and how many of the cached tokens it has. sessionContext
 // is the context of the call's session that explains the hit, or nil.
 func (b *promptBuilder) resolveHit(h *sessionHistory, sessionContext *callContext, cached int32) (*callContext, int32) {
-	if sessionContext == nil && b.limitsHits && h != nil { // the rows between are missing
+	if sessionContext == nil && b.limitsHits && h != nil { // assume that the log lacks some of the session's rows
 		sessionContext = latestMatching(h.recent, func(c *callContext) bool {
 			return c.totalTokens > b.systemPromptTokens
 		})
@@ -275,9 +276,9 @@ func (b *promptBuilder) resolveHit(h *sessionHistory, sessionContext *callContex
 // coarseCacheStep is the coarsest step in which caches commonly report hits: OpenAI's 128 tokens.
 const coarseCacheStep = 128
 
-// hitSource returns the context of the session that best explains a hit, or nil. A hit that ends
-// where a prompt or its output did continues that call, which tells interleaved sub-agents apart.
-// Otherwise it is the latest that is long enough, or the last if rows seem to be missing.
+// hitSource returns the context of the session that best explains a hit, or nil. It prefers a context in which the hit
+// ends near the prompt's end or within the output, which tells interleaved sub-agents apart. Next comes the latest
+// context that covers the hit, and then, as rows may be missing, the latest that covers half of it.
 func (h *sessionHistory) hitSource(cached int32) *callContext {
 	if h == nil {
 		return nil
@@ -294,8 +295,8 @@ func (h *sessionHistory) hitSource(cached int32) *callContext {
 	return nil
 }
 
-// contextToExtend returns the latest context with a shorter prompt, and the tokens of it that a prompt of
-// this length repeats: the output too if there is room for it.
+// contextToExtend returns the latest context whose prompt is shorter than a new prompt of inputTokens, or nil, and how
+// many of its tokens the new prompt repeats. The count includes the context's output if all of it fits.
 func (h *sessionHistory) contextToExtend(inputTokens int32) (*callContext, int32) {
 	if h == nil {
 		return nil, 0

@@ -8,8 +8,8 @@ import (
 // pythonNamePattern matches a name such as None, or the start of a call such as datetime.datetime(2026, 3, 1).
 var pythonNamePattern = regexp.MustCompile(`^[A-Za-z_][\w.]*\(?`)
 
-// fromPython turns the repr of a dict into JSON. pandas writes a column of dicts so, and ClickHouse
-// a map. Objects of other classes become null. Text that is no such repr stays invalid.
+// fromPython turns the repr of a Python dict into JSON. pandas writes dicts in this form, and ClickHouse writes maps in
+// it. Objects of other classes become null. Any other text stays invalid.
 func fromPython(text []byte) (json []byte) {
 	for pos := 0; pos < len(text); {
 		char := text[pos]

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// logRow is a request.
+// logRow is a parsed row, which describes one request.
 type logRow struct {
 	place                     trace.Place
 	id                        string        // "" if the request is named after its line
@@ -33,7 +33,7 @@ type logRow struct {
 	hasPriority    bool
 	cachedTokens   int32  // -1 if unknown
 	identityHash   uint64 // hash of its request id, time and counts; 0 without an id
-	requestHash    uint64 // the same without the time
+	requestHash    uint64 // hash of its request id and counts
 	idHash         uint64 // hash of its request id alone
 	result         servingResult
 	traceID        uint64      // hashed; 0 without one
@@ -41,8 +41,8 @@ type logRow struct {
 	cacheEvidence  usage.Evidence
 	overlap        usageOverlap
 	images         rowImages
-	// Cached and reasoning tokens were added to the counts, since the provider counts them apart.
-	// With reasoningFromTotal, only the row's total showed that.
+	// addedCached and addedReasoning are set if such tokens were added to the counts, because the provider counts them
+	// separately. reasoningFromTotal is set if the reasoning tokens were derived from the row's total.
 	addedCached, addedReasoning, reasoningFromTotal bool
 }
 
@@ -58,24 +58,23 @@ type rowReader struct {
 	// isFirstPass is set for the reader that validates. Rows out of order are then read twice more.
 	isFirstPass bool
 
-	minDateOffset, maxDateOffset time.Duration // dates of the rows built so far
+	minDateOffset, maxDateOffset time.Duration // the range of dateOffset in the rows built so far
 
 	currentInput *trace.Input // input of the last row; saves two map lookups per row
 	file         *fileLayout
 	currentSums  *fileSums
 }
 
-// fileSums finds a row of totals in one file.
+// fileSums holds the sums by which a row of totals is recognized in one file.
 type fileSums struct {
 	numRows, numTotalLabels   int
 	inputTokens, outputTokens int64
 	largestRow                logRow
 }
 
-// nullSpellings lists the spellings of a null value.
 var nullSpellings = []string{"", "null", "NULL", "None", "NaN", "nan", "NA", "N/A", "n/a", `\N`, "-"}
 
-// isMissing reports whether a cell is null. Most start with a digit.
+// isMissing reports whether a cell is null. Most cells start with a digit, and skip the search.
 func isMissing(cell string) bool {
 	return (cell == "" || cell[0]-'0' > 9) && slices.Contains(nullSpellings, cell)
 }
@@ -83,7 +82,6 @@ func isMissing(cell string) bool {
 // nullClassSpellings lists the null spellings that cannot be the name of a region or a tier.
 var nullClassSpellings = []string{"", "null", "NULL", `\N`}
 
-// switchFile switches to the given file.
 func (r *rowReader) switchFile(in *trace.Input) {
 	if in == r.currentInput {
 		return
@@ -157,7 +155,7 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 // reasonRowOfTotals is the reason for leaving out the last row of a spreadsheet.
 const reasonRowOfTotals = "a row of totals"
 
-// cellAsName returns a cell as the name of something.
+// cellAsName copies a cell into the slab as UTF-8, without a spreadsheet's formula escape.
 func cellAsName(cell string, slab *trace.Slab) string {
 	return table.UnescapeFormula(slab.Text(textfile.ToUTF8([]byte(cell))))
 }
@@ -194,7 +192,7 @@ func (r *rowReader) readCall(file *fileLayout, row *logRow, line []byte) error {
 	return r.checkLengths(file, row)
 }
 
-// readIdentity reads a row's session and ids, and leaves it out if it is no request.
+// readIdentity reads a row's session, priority and ids. It leaves out a row that is a duplicate or not a request.
 func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab) error {
 	if file.hasMeaning(colSession) {
 		row.session = cellAsName(file.cellFor(colSession, r.cells), slab)
@@ -225,10 +223,7 @@ func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab
 			token.Key(row.idHash),
 			uint64(row.inputTokens)<<32|uint64(row.outputTokens),
 		))
-		row.identityHash = uint64(token.Chain(
-			token.Key(row.requestHash),
-			token.Identity(file.timeText(r.cells)),
-		))
+		row.identityHash = uint64(token.Chain(token.Key(row.requestHash), token.Identity(file.timeText(r.cells))))
 	}
 
 	if r.format.crossFileCopies[row.place] {
@@ -237,7 +232,6 @@ func (r *rowReader) readIdentity(file *fileLayout, row *logRow, slab *trace.Slab
 	return cmp.Or(r.format.filterUncountedDuplicate(row), r.format.filterDuplicate(row))
 }
 
-// readArrival reads a row's arrival.
 func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 	if !file.hasRole(roleArrival) {
 		return nil
@@ -258,12 +252,8 @@ func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 		row.dateOffset = t.Sub(r.format.firstDate)
 		ms, clock = float64(row.dateOffset-r.format.zeroOffset)/1e6, clockFormat{isDate: true}
 		if file.clock.isDate && row.dateOffset.Abs().Milliseconds() > maxOffsetMs { // such as 1970-01-01 for "unknown"
-			return readerkit.MixedClocks(
-				row.place,
-				file.roleColumnName(roleArrival),
-				quoteCell(text),
-				"a date within ten years of "+file.firstTimeText,
-			)
+			return readerkit.MixedClocks(row.place, file.roleColumnName(roleArrival), quoteCell(text),
+				"a date within ten years of "+file.firstTimeText)
 		}
 	}
 
@@ -271,16 +261,11 @@ func (r *rowReader) readArrival(file *fileLayout, row *logRow) error {
 		message := usererr.New("%s is %s, but no row in the first MiB of the file has a valid time",
 			usererr.This, quoteCell(text))
 		return row.place.Fault(file.roleColumnName(roleArrival), quoteCell(text),
-			"a valid time in the first MiB of the file").
-			Worded(message)
+			"a valid time in the first MiB of the file").Worded(message)
 	}
 	if clock != file.clock {
-		return readerkit.MixedClocks(
-			row.place,
-			file.roleColumnName(roleArrival),
-			quoteCell(text),
-			fmt.Sprintf("%v like %s", file.clock, file.firstTimeText),
-		)
+		return readerkit.MixedClocks(row.place, file.roleColumnName(roleArrival), quoteCell(text),
+			fmt.Sprintf("%v like %s", file.clock, file.firstTimeText))
 	}
 	row.timeMs = ms
 	return nil
@@ -363,7 +348,7 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 	return nil
 }
 
-// fillNode fills in the call of a row, and counts it.
+// fillNode copies a row into its node, and adds the row to the statistics.
 func (r *rowReader) fillNode(row *logRow, id string, node *trace.Node, slab *trace.Slab) {
 	node.ID = id
 	node.Line = row.place.Line

@@ -13,24 +13,25 @@ import (
 // sharingRules says how the prompts of a log get their content.
 type sharingRules struct {
 	sharingSource      string           // one of the Sharing constants
-	sharedPrefixTokens int32            // all prompts start with these
-	turnsBySession     map[uint64]int32 // rows by hashed session, if there are several
-	// reportedHits is nil unless some rows lack their cached tokens, and may follow the rule of [SharingSessions].
+	sharedPrefixTokens int32            // the length of a prefix that all prompts share
+	turnsBySession     map[uint64]int32 // row counts of the sessions with several rows, by hashed session
+	// reportedHits is nil unless some rows lack their cached tokens. It tells which of these rows follow the rule of
+	// [SharingSessions].
 	reportedHits *firstHits
 	fillsGaps    bool       // see [Options.fillsGaps]
 	earlyCalls   earlyCalls // nil unless the log starts with ongoing sessions
 
-	// With limitsHits, only a system prompt is common to all sessions. The other fields apply only then.
+	// With limitsHits, a hit that no session explains is capped at the system prompt. The fields below apply only then.
 	limitsHits         bool
 	systemPromptTokens int32
-	cacheStep          int32 // tokens, to whose multiples the logged cache rounds its hits
+	cacheStep          int32 // the logged hits are multiples of this many tokens
 	infersSessions     bool  // a row without a session continues the call that its hit fits
-	prefersOldest      bool  // if several fit, it takes the oldest instead of the latest
-	madeUpSessions     bool  // a session with one row is none
+	prefersOldest      bool  // if several calls fit, take the oldest instead of the latest
+	madeUpSessions     bool  // the only row of a session is treated as having no session
 }
 
-// chooseSharing decides on the source of shared prefixes, and states what that assumes. What the log
-// itself says and what the user chose are minor notes.
+// chooseSharing decides on the source of shared prefixes, and notes the assumptions in the report. A note is minor if
+// it rests on the log's own data or on the user's choice.
 func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharingRules, error) {
 	rules := sharingRules{
 		sharingSource:      options.Sharing,
@@ -72,7 +73,7 @@ func (s *logStats) chooseSharing(options *Options, report *trace.Report) (sharin
 				hitRate))
 	case rules.sharingSource == SharingSessions:
 		report.Summary = "shared prefixes assumed from logged sessions"
-		isConfirmed := options.Sharing != "" // nothing in the log bears the assumption out
+		isConfirmed := options.Sharing != "" // only the user can confirm the assumption
 		note := "each prompt is assumed to extend the latest shorter one of its session, which overstates sharing if clients edit their history " +
 			confirmSessionsAdvice.Text
 		report.AddNote(trace.Note{Text: note, Advice: confirmSessionsAdvice, Minor: isConfirmed})
@@ -104,7 +105,9 @@ func (s *logStats) limitHits(rules *sharingRules) {
 	}
 	rules.systemPromptTokens = s.firstHits.systemPromptTokens()
 	rules.cacheStep = min(max(blockSize, s.firstHits.gcdTokens), maxStep)
-	rules.madeUpSessions = 100*len(rules.turnsBySession) <= len(s.firstHits.bySession) // a few retries repeat even the ids of requests
+
+	// If at most 1% of the session ids repeat, they are really request ids, which a few retries repeat too.
+	rules.madeUpSessions = 100*len(rules.turnsBySession) <= len(s.firstHits.bySession)
 }
 
 // bestSharingSource returns the source of shared prefixes that a log has. hasTurns says that some session has

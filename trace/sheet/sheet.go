@@ -62,8 +62,8 @@ type fileLayout struct {
 
 	suggestedTimeFlag string // the flag that would name a column of times, if the file has none
 
-	hasRows           bool  // validation has met a whole row
-	tornLineCandidate int32 // the last line that validation has met, if it is torn
+	hasRows           bool  // validation has read a complete row
+	tornLineCandidate int32 // the last line that validation has read, if it is cut off (torn)
 	tornLine          int32 // the line that is left out as torn
 }
 
@@ -79,7 +79,7 @@ type logFormat struct {
 	inputs            []*trace.Input
 	files             map[*trace.Input]*fileLayout // without empty files
 	clockFile         *fileLayout                  // first file with dates, else first with times
-	hasMixedClocks    bool                         // some have dates, others times from 0
+	hasMixedClocks    bool                         // some files have dates, others times from 0
 	ambiguousDateFile *fileLayout                  // a file with ambiguous dates like 01/02/2024
 
 	dateOrder      table.DateOrder
@@ -103,7 +103,7 @@ type logFormat struct {
 
 	filler           gapFiller
 	failures         []failedRequest
-	numFailedAnswers int // rows that have a part of their answer
+	numFailedAnswers int // rows that failed after some output
 }
 
 // newFormat reads the start of each file.
@@ -122,7 +122,7 @@ func newFormat(inputs []*trace.Input, o Options) (*logFormat, error) {
 	return f, nil
 }
 
-// addFile reads the start of a file.
+// addFile detects a file's columns and clock from its start, and checks them against the options and the other files.
 func (f *logFormat) addFile(in *trace.Input) error {
 	head, skippedLines, err := in.HeadAt()
 	if err != nil || len(head) == 0 {
@@ -147,7 +147,7 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		f.name, file.lastHeaderLine = JSONName, 0
 	}
 
-	// A named field may still appear in a later row, so checkOptions checks for that after validation.
+	// A field that the user named may still appear in a later row, so checkOptions repeats this check after validation.
 	if err := file.validateUserColumns(func(string) bool { return true }); err != nil {
 		return err
 	}
@@ -178,9 +178,7 @@ func (f *logFormat) addFile(in *trace.Input) error {
 	if file.firstTimeText == "" {
 		return nil
 	}
-	f.clockFile, f.dateOrder =
-		cmp.Or(f.clockFile, file),
-		cmp.Or(f.dateOrder, file.dateOrder)
+	f.clockFile, f.dateOrder = cmp.Or(f.clockFile, file), cmp.Or(f.dateOrder, file.dateOrder)
 	if file.needsDateOrder {
 		f.ambiguousDateFile = file
 	}
@@ -192,12 +190,8 @@ func (f *logFormat) addFile(in *trace.Input) error {
 		return file.timeColumnError("a unit", message)
 	case other.isUnix != file.clock.isUnix:
 		otherTimes := fmt.Sprintf("%v as in %s", other, f.clockFile.headerPlace.File.Name())
-		return readerkit.MixedClocks(
-			file.headerPlace,
-			file.roleColumnName(roleArrival),
-			strconv.Quote(file.firstTimeText),
-			otherTimes,
-		)
+		return readerkit.MixedClocks(file.headerPlace, file.roleColumnName(roleArrival),
+			strconv.Quote(file.firstTimeText), otherTimes)
 	case other.isDate != file.clock.isDate:
 		f.hasMixedClocks = true
 		if file.clock.isDate {
@@ -207,8 +201,9 @@ func (f *logFormat) addFile(in *trace.Input) error {
 	return nil
 }
 
-// open checks all rows on a copy of f. It assumes that the first date is the earliest, that the first
-// rows show all columns, and that no row is a sum or a duplicate. It reads again until that is corrected.
+// open validates all rows on a copy of f. The first pass assumes that the first date is the earliest, that the first
+// rows show all columns, and that no row is a sum or a duplicate. It reads the files again until a pass needs no more
+// corrections.
 func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 	f.dateOrder, f.totalsRows = order, map[trace.Place]bool{}
 	f.spans = spanTree{byID: map[uint64]*spanNode{}}
@@ -248,7 +243,8 @@ func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 	}
 }
 
-// resolveNewColumns gives a meaning to the columns that validation came upon. It reports whether any is read.
+// resolveNewColumns gives a meaning to the columns that first appeared during validation. The result is true if the
+// columns to be read have changed.
 func (f *logFormat) resolveNewColumns() (changed bool) {
 	for _, file := range f.files {
 		if file.hasNewColumns {
@@ -272,7 +268,7 @@ func (f *logFormat) resetLearnedState() {
 	clear(f.hasLowTotals)
 }
 
-// checkOptions rejects the options that have nothing to act on, once all columns are known.
+// checkOptions rejects the options that need a missing column, once all columns are known.
 func (f *logFormat) checkOptions() error {
 	hasAppeared := func(name string) bool {
 		for _, file := range f.files {
@@ -293,7 +289,7 @@ func (f *logFormat) checkOptions() error {
 	return nil
 }
 
-// explainError adds to an error of validation why no row was left.
+// explainError adds a remedy to an error of validation and, if no request was left, the likely reason.
 func (f *logFormat) explainError(err error) error {
 	switch {
 	case !errors.Is(err, trace.ErrNoRequests):

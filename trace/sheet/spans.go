@@ -14,10 +14,10 @@ import (
 // write them. Such a parent often has the sum of the calls below it.
 type spanTree struct {
 	byID      map[uint64]*spanNode
-	sumRowIDs map[uint64]bool // rows that pass for calls, and sum others
+	sumRowIDs map[uint64]bool // rows whose kind is a call's, but that only sum or group other rows
 
 	numChildlessSums int // rows that sum calls which the log lacks
-	numPossibleSums  int // rows that are taken as calls, and may include those below them
+	numPossibleSums  int // rows that are read as calls, but may include their children's counts
 }
 
 // spanNode is a row with its counts, which are 0 if it has none.
@@ -30,10 +30,10 @@ type spanNode struct {
 	inputBelow, outputBelow int64
 }
 
-// maxAncestors bounds the walk up a tree, which only a damaged log makes a cycle.
+// maxAncestors bounds the walk up a tree, in case a damaged log has a cycle.
 const maxAncestors = 1000
 
-// spanID returns the hash of a row's own id or its parent's. Such ids may repeat in other traces.
+// spanID hashes a row's own id or its parent's together with the trace id, because span ids may repeat in other traces.
 func (f *fileLayout) spanID(id string, cells []string) uint64 {
 	if id == "" {
 		return 0
@@ -45,21 +45,19 @@ func (f *fileLayout) spanID(id string, cells []string) uint64 {
 	))
 }
 
-// isCallKind reports whether a row's kind is that of a model's call.
+// isCallKind reports whether a row's span kind is that of a model call, or is not stated.
 func (f *fileLayout) isCallKind(cells []string) bool {
 	text := f.cellFor(colSpanKind, cells)
 	return text == "" || strings.EqualFold(text, f.exporter.callKind) || table.Key(text) == f.exporter.callKind
 }
 
-// checkSpanIsCall leaves out a row of a tree that is no call. Its counts must have been read.
+// checkSpanIsCall leaves out a row that is not a model call, or that sums other rows. During validation, it also adds
+// the row to the span tree. The row's counts must have been read.
 func (r *rowReader) checkSpanIsCall(file *fileLayout, row *logRow) error {
 	tree, isCall := &r.format.spans, file.isCallKind(r.cells) || r.format.options.Plain
 
 	// A row without an id is identified by its file and line.
-	id := uint64(token.Chain(
-		token.Key(token.Identity(row.place.File.Path())),
-		uint64(row.place.Line),
-	))
+	id := uint64(token.Chain(token.Key(token.Identity(row.place.File.Path())), uint64(row.place.Line)))
 	if file.spanIDColumn >= 0 && r.cells[file.spanIDColumn] != "" {
 		id = file.spanID(r.cells[file.spanIDColumn], r.cells)
 	}
@@ -80,17 +78,15 @@ func (r *rowReader) checkSpanIsCall(file *fileLayout, row *logRow) error {
 	return nil
 }
 
-// findSums finds the rows that pass for calls and sum others. It reports whether that changes any.
+// findSums recomputes sumRowIDs from the rows of this pass, and clears the tree for the next pass. The result is true
+// if the number of such rows has changed.
 func (s *spanTree) findSums() (changed bool) {
 	sumRowIDs := map[uint64]bool{}
 
 	// Add each row's counts to its nearest ancestor that has output tokens.
 	for id, n := range s.byID {
 		ancestorID := n.parent
-		for steps := 0; n.outputTokens > 0 &&
-			ancestorID != id &&
-			s.byID[ancestorID] != nil &&
-			steps < maxAncestors; steps++ {
+		for steps := 0; n.outputTokens > 0 && ancestorID != id && s.byID[ancestorID] != nil && steps < maxAncestors; steps++ {
 			parent := s.byID[ancestorID]
 			if parent.outputTokens > 0 {
 				parent.inputBelow += int64(n.inputTokens)

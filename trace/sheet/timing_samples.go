@@ -10,11 +10,11 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// Access logs, such as nginx's, stamp a request when it ends. Their measured times show that: a request's
-// tokens come more slowly the more prompts its server reads meanwhile, and that holds far better if
-// all requests are placed where they really ran.
+// Access logs, such as nginx's, stamp a request when it ends. The measured times can reveal this. A request decodes
+// more slowly the more prompt tokens its server prefills meanwhile, and this correlation is far stronger if the
+// requests are placed at the times when they really ran.
 
-// startTimePattern matches the keys of the time columns that say which moment they hold.
+// startTimePattern matches the keys of the time columns whose names say that they hold starts.
 var startTimePattern = regexp.MustCompile(`start|arriv|sen[dt]|submit|receiv|schedul|plan|request`)
 
 // timingSample is the timing of a streaming or non-streaming answer. Its tokens came between firstMs and lastMs after
@@ -67,18 +67,13 @@ func (s timingSamples) suggestEndStamps() bool {
 		(math.Atanh(asEnds)-math.Atanh(asStarts))*math.Sqrt(float64(len(s))/2) > minZ
 }
 
-// correlation returns Spearman's correlation of each request's time per token with the rate of the prompt
-// tokens that its instance read meanwhile, if the stamps are starts. It sorts s.
+// correlation returns Spearman's correlation between each request's time per token and the rate at which its instance
+// prefilled other prompts meanwhile. It treats the stamps as starts, and sorts s.
 func (s timingSamples) correlation() float64 {
 	compare := func(a timingSample, instance uint64, ms float64) int {
-		return cmp.Or(
-			cmp.Compare(a.instance, instance),
-			cmp.Compare(a.stampMs+a.firstMs, ms),
-		)
+		return cmp.Or(cmp.Compare(a.instance, instance), cmp.Compare(a.stampMs+a.firstMs, ms))
 	}
-	slices.SortStableFunc(s, func(a, b timingSample) int {
-		return compare(a, b.instance, b.stampMs+b.firstMs)
-	})
+	slices.SortStableFunc(s, func(a, b timingSample) int { return compare(a, b.instance, b.stampMs+b.firstMs) })
 
 	// Prefix sums give the uncached prompt tokens of any range of requests.
 	tokensBefore := make([]int64, len(s)+1)
@@ -106,12 +101,11 @@ func (s timingSamples) correlation() float64 {
 	return float64(xy) / math.Sqrt(float64(xx)*float64(yy))
 }
 
-// centredRanks returns for each value how many more are below it than above it.
+// centredRanks returns, for each value, the number of smaller values minus the number of larger values.
 func centredRanks(values []float64) (ranks []int64) {
 	sorted := slices.Sorted(slices.Values(values))
 	for _, v := range values {
-		above := len(sorted) -
-			sort.Search(len(sorted), func(i int) bool { return sorted[i] > v })
+		above := len(sorted) - sort.Search(len(sorted), func(i int) bool { return sorted[i] > v })
 		ranks = append(ranks, int64(sort.SearchFloat64s(sorted, v)-above))
 	}
 	return ranks

@@ -15,10 +15,7 @@ const reasonTornLine = "the last line is cut off"
 // isTorn reports whether a malformed line is the beginning of a row.
 func (f *fileLayout) isTorn(line []byte) bool {
 	if f.jsonRoot != nil {
-		return errors.Is(
-			json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)),
-			io.ErrUnexpectedEOF,
-		)
+		return errors.Is(json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
 	}
 
 	cells, closed := table.Split(line, f.Separator, nil)
@@ -27,7 +24,7 @@ func (f *fileLayout) isTorn(line []byte) bool {
 	return !holdsOtherRows && endsEarly
 }
 
-// endsInTornDate reports whether a row whose date cannot be read ends with the beginning of one.
+// endsInTornDate reports whether a row's unreadable date is its last cell, and looks cut off.
 func (f *fileLayout) endsInTornDate(cells []string) bool {
 	text := cells[f.roleColumn(roleArrival)]
 	isLast := f.roleColumn(roleArrival) == len(f.tableFields)-1
@@ -49,7 +46,8 @@ func (r *rowReader) trackTornLine(isTorn bool) {
 	}
 }
 
-// dropTornLines leaves out the torn lines that validation found no row after. It reports whether there are new ones.
+// dropTornLines marks each file's torn last line, so that the next pass leaves it out. The result is true if it marked
+// a new line.
 func (f *logFormat) dropTornLines() (found bool) {
 	for _, file := range f.files {
 		if file.tornLineCandidate > 0 && file.hasRows && f.options.fillsGaps() {

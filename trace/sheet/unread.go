@@ -19,7 +19,7 @@ type suspectColumn struct {
 	kind   readerkit.FieldKind
 }
 
-// meaningByFieldKind holds the meaning that a column of each look would have.
+// meaningByFieldKind holds the meaning that a suspect column of each kind would have if it were read.
 var meaningByFieldKind = map[readerkit.FieldKind]columnMeaning{
 	readerkit.LikeCached: colCacheRead, readerkit.LikeReasoning: colReasoning,
 	readerkit.LikeModel: colModel, readerkit.LikeSession: colSession,
@@ -35,7 +35,8 @@ func (c *columnSet) isPromising(name string) bool {
 		readerkit.GuessFieldKind(name) != readerkit.LikeNothing
 }
 
-// watchIfSuspect makes validation watch the values of an unread column, if its name gives a reason.
+// watchIfSuspect adds an unread column to suspectColumns if its name suggests that it matters. Validation then checks
+// the column's values.
 func (c *columnSet) watchIfSuspect(column int) {
 	kind, key := readerkit.GuessFieldKind(c.Names[column]), c.Keys[column]
 	m, hasMeaning := meaningByFieldKind[kind]
@@ -43,14 +44,16 @@ func (c *columnSet) watchIfSuspect(column int) {
 	_, rank := meaningOf(key)
 
 	switch {
-	case kind == readerkit.LikeNothing || c.options.Plain || c.resultIDColumn >= 0: // a per_request.csv has counts of its run
+	// The other counts in a per_request.csv are results of its run, and need no warning.
+	case kind == readerkit.LikeNothing || c.options.Plain || c.resultIDColumn >= 0:
 	case kind.ChangesWork():
 		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, kind})
 	case kind == readerkit.LikeParts && (c.hasMeaning(colCacheRead) || c.options.Sharing != ""):
 	case hasMeaning && (c.hasMeaning(m) || c.isUserNamed(meaningSettingKeys[m]) || sharingChosen):
 	case c.origins[column] == inPath && !hasMeaning:
 	case matchesKey(c.exporter.misleadingKeys, key) || matchesKey(c.exporter.redundantKeys, key):
-	case rank >= 0 || isRoleKey(key) || (kind == readerkit.LikeTokens && c.isCopy(column)): // it is read, or another column is in its place
+	// The column is read, or another column is read in its place.
+	case rank >= 0 || isRoleKey(key) || (kind == readerkit.LikeTokens && c.isCopy(column)):
 	default:
 		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, kind})
 	}
@@ -65,7 +68,7 @@ func (c *columnSet) isCopy(column int) bool {
 	return isNested && ((isRoleKey(key) && c.origins[column] == inCell) || isTotal)
 }
 
-// inspectUnreadCells looks at the unread cells of a row, during validation.
+// inspectUnreadCells updates confirmedSuspects and candidatesDisagree from one row, during validation.
 func (c *columnSet) inspectUnreadCells(cells []string) {
 	for _, s := range c.suspectColumns {
 		if !c.confirmedSuspects[s.column] && s.kind.Fits(cells[s.column]) {
@@ -82,17 +85,18 @@ func (c *columnSet) inspectUnreadCells(cells []string) {
 	}
 }
 
-// usedColumns lists the columns that the reader uses or has weighed.
+// usedColumns lists the columns that are read, or that were candidates for a role or a meaning. It may include -1.
 func (c *columnSet) usedColumns() []int {
-	return slices.Concat(slices.Concat(c.byRole[:]...),
-		slices.Concat(c.byMeaning[:]...), slices.Concat(c.partColumns[:]...),
+	return slices.Concat(
+		slices.Concat(c.byRole[:]...), slices.Concat(c.byMeaning[:]...), slices.Concat(c.partColumns[:]...),
 		[]int{c.dateColumn, c.resultIDColumn, c.classColumn, c.spanIDColumn}, c.measures.usedColumns())
 }
 
-// unreadNames lists the columns and fields that were not read. An object of which nothing is read stands for its
-// fields.
+// unreadNames lists the columns and fields that were not read. If nothing in an object is read, the object is listed
+// instead of its fields.
 func (f *fileLayout) unreadNames() (names []string) {
-	used := slices.DeleteFunc(f.usedColumns(), func(i int) bool { // an endpoint only tells what a row without counts is
+	// An endpoint column counts as unread, because it only serves to classify the rows without counts.
+	used := slices.DeleteFunc(f.usedColumns(), func(i int) bool {
 		return i != f.classColumn && slices.Contains(f.byMeaning[colEndpoint], i)
 	})
 

@@ -7,15 +7,15 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// usageOverlap is what a row's total says of the parts that should add up to it. Not every client keeps
-// them apart: LiteLLM's callback for Langfuse leaves the tokens that were written to a cache in the
-// input, and its earlier versions also those that were read.
+// usageOverlap says why the parts of a row's usage add up to more than its total. Some clients report overlapping
+// parts: LiteLLM's callback for Langfuse includes the cache writes in the input count, and its earlier versions include
+// the cache reads too.
 type usageOverlap uint8
 
 const (
 	noOverlap    usageOverlap = iota
 	countedTwice              // the input or the output holds some of the other parts
-	totalTooLow               // they cannot hold the excess, so it is the total that lacks some parts
+	totalTooLow               // overlap cannot explain the excess, so the total must lack some parts
 )
 
 // dropOverlap takes out of a row's prompt and output what its total shows to be counted twice.
@@ -70,7 +70,8 @@ func (o *overlapCounts) add(row *logRow) {
 	}
 }
 
-// distrustTotals asks for another pass if a model's rows were corrected by totals that others disprove.
+// distrustTotals stops using a model's totals if they corrected some of its rows but are too low in others, and asks
+// for another pass.
 func (f *logFormat) distrustTotals(o *overlapCounts) {
 	for model := range o.totalTooLow {
 		if o.countedTwice[model] > 0 {

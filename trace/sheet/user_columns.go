@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// Columns names the column or the nested field, such as usage.in, of each thing that a log says.
-// An empty name leaves the choice to the reader, and [NoColumn] says that the log lacks the thing.
+// Columns names the column or the nested field, such as usage.in, that holds each property of a request. An empty name
+// leaves the choice to the reader, and [NoColumn] says that the log lacks the property.
 type Columns struct {
 	Time       string `yaml:"time,omitempty" json:"time,omitempty" doc:"arrival"`
 	Date       string `yaml:"date,omitempty" json:"date,omitempty" doc:"date of the arrival, if the time column has only the time of day"`
@@ -37,7 +37,7 @@ type Columns struct {
 	Priority   string `yaml:"priority,omitempty" json:"priority,omitempty" doc:"priority of the request, as the server was given it"`
 }
 
-// NoColumn is the name in [Columns] of a thing that a log lacks, whatever its columns are called.
+// NoColumn, as a name in [Columns], says that a log lacks the property, even if a column has a known name for it.
 const NoColumn = "none"
 
 // columnSetting is a key of [Columns] with its value.
@@ -78,7 +78,7 @@ func (c Columns) String() string {
 	return strings.Join(pairs, " ")
 }
 
-// Keys lists the things that can be named.
+// Keys lists the keys under which a column can be named, such as "time" and "input".
 func (c Columns) Keys() (keys []string) {
 	for _, s := range c.settings() {
 		keys = append(keys, s.key)
@@ -116,7 +116,7 @@ func sameName(name, userName string) bool {
 		(name == userName || (table.Key(userName) != "" && table.Key(name) == table.Key(userName)))
 }
 
-// namesColumn reports whether the user named a column.
+// namesColumn reports whether ClassColumn or a field of Columns names the given column.
 func (o *Options) namesColumn(column string) bool {
 	return sameName(column, o.ClassColumn) ||
 		slices.ContainsFunc(o.Columns.settings(), func(s columnSetting) bool { return sameName(column, s.name) })
@@ -151,8 +151,8 @@ func (c *columnSet) findUserColumns() {
 	}
 }
 
-// applyUserChoice returns the column that the user named for a key of [Columns], or else the candidates that are not
-// named for another.
+// applyUserChoice returns the column that the user named for a key of [Columns], or nil for [NoColumn]. If the key is
+// not set, it returns the candidates, without those that the user named for other keys.
 func (c *columnSet) applyUserChoice(settingKey string, candidates []int) []int {
 	i, named := c.userColumns[settingKey]
 	switch {
@@ -209,7 +209,7 @@ func unitOfName(name string) *timeUnit {
 	return nil
 }
 
-// roleHintPatterns match the words of names that may be those of a role, although the reader does not trust them.
+// roleHintPatterns match words that hint at a column's role. They are used to suggest flags, never to choose a column.
 var roleHintPatterns = [numRoles]*regexp.Regexp{
 	roleArrival: regexp.MustCompile(
 		`time|date|stamp|start|arriv|\b(t|ts|at|when|sent|received|created|epoch|offset)\b`),
@@ -283,7 +283,7 @@ func (c *columnSet) guessColumn(role columnRole, values []string) int {
 	return best
 }
 
-// firstValues returns the first value of each column that has one.
+// firstValues returns each column's first non-null value in the first rows, or "".
 func (c *columnSet) firstValues(head []byte) []string {
 	values, numRows := make([]string, len(c.Names)), 0
 	for cells := range c.headRows(head, &rowSplitter{fillsAllCells: true}) {
@@ -300,8 +300,8 @@ func (c *columnSet) firstValues(head []byte) []string {
 	return values
 }
 
-// Found lists the flags that would make a file a request log, and then its columns. Each line follows a
-// line break. It returns "" for fewer than two columns.
+// Found returns advice for the error on an unrecognized file: the flags that would make the file a request log, and
+// then its columns. Each line begins with a line break. It returns "" for fewer than two columns.
 func Found(head []byte) string {
 	c := findColumns(head, &Options{}, nil)
 	if c == nil || len(table.QuotableNames(c.Names)) < 2 {
@@ -334,8 +334,8 @@ func (c *columnSet) mayHaveTokenCounts(head []byte) bool {
 	return numIntegers >= 2
 }
 
-// Unknown returns the columns of a table whose arrival, input or output is not recognized, and the keys of [Columns]
-// that would name those. head is the start of the file.
+// Unknown returns the column names of a table whose arrival, input or output is not recognized, and the keys of
+// [Columns] for whichever of the three are lacking. head is the start of the file.
 func Unknown(head []byte) (names, lacking []string) {
 	c := findColumns(head, &Options{}, nil)
 	if c == nil || !c.mayHaveTokenCounts(head) { // no choice would make it a request log

@@ -52,7 +52,7 @@ type sessionState struct {
 	lastInputTokens int32
 }
 
-// addPrompt counts the prompt of a call.
+// addPrompt counts the new and the reused tokens of a call's prompt.
 func (c *agentCounter) addPrompt(n *trace.Node, reused int32) {
 	i, _ := slices.BinarySearch(turnRangeEnds, n.Turn)
 	t := &c.byTurn[i]
@@ -92,8 +92,8 @@ func (c *agentCounter) addSessions(task *trace.Task) {
 		if known {
 			c.growth.add(float64(node.InputTokens - session.lastInputTokens))
 		}
-		sessions[node.Session], depth = sessionState{session.numCalls + 1, session.depth, node.InputTokens},
-			max(depth, session.depth)
+		sessions[node.Session], depth =
+			sessionState{session.numCalls + 1, session.depth, node.InputTokens}, max(depth, session.depth)
 	}
 
 	// A call's successors in its own session count as branches only if there are several.
@@ -124,7 +124,7 @@ func parentCall(t *trace.Task, n *trace.Node) int32 {
 	return -1
 }
 
-// addDurations counts the durations in a task.
+// addDurations counts a task's tool times, its serial and critical-path times, and the time for which it is in flight.
 func (c *agentCounter) addDurations(task *trace.Task) {
 	serialMs := 0.0
 	for i := range task.Nodes {

@@ -15,16 +15,12 @@ type Curve struct {
 
 type curvePoint struct{ size, hits, slope int }
 
-// newCurve integrates slopeChanges twice. It maps a cache size to the change, at that size, in hits per added block.
+// newCurve integrates slopeChanges twice. That map gives, by cache size, the change in the hits per added block.
 func newCurve(slopeChanges map[int]int, blocks int) *Curve {
 	c := &Curve{blocks, []curvePoint{{slope: slopeChanges[0]}}}
 	for _, size := range slices.Sorted(maps.Keys(slopeChanges)) {
 		if p := c.points[len(c.points)-1]; size > 0 && slopeChanges[size] != 0 {
-			c.points = append(c.points, curvePoint{
-				size,
-				p.hits + p.slope*(size-p.size),
-				p.slope + slopeChanges[size],
-			})
+			c.points = append(c.points, curvePoint{size, p.hits + p.slope*(size-p.size), p.slope + slopeChanges[size]})
 		}
 	}
 	return c

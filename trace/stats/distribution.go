@@ -33,8 +33,8 @@ type Bucket struct {
 	Count int     `json:"count"`
 }
 
-// sampleSet collects the values of a distribution. Lengths repeat, so it counts the first distinct
-// values, and lists only the others.
+// sampleSet collects the values of a distribution. Lengths repeat, so to save memory it keeps a count for each of the
+// first [maxDistinctValues] distinct values, and stores only further values one by one.
 type sampleSet struct {
 	countByValue map[float64]int
 	overflow     []float64
@@ -55,7 +55,6 @@ func (s *sampleSet) add(v float64) {
 	}
 }
 
-// sortedValues returns all values.
 func (s *sampleSet) sortedValues() []float64 {
 	values := make([]float64, 0, s.n)
 	for _, v := range slices.Sorted(maps.Keys(s.countByValue)) {
@@ -97,7 +96,6 @@ func (s *sampleSet) distribution() *Distribution {
 	}
 }
 
-// percentile returns percentile p of sorted values.
 func percentile(sorted []float64, p float64) float64 {
 	return sorted[int(math.Round(float64(len(sorted)-1)*p/100))]
 }

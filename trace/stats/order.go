@@ -39,11 +39,11 @@ func (p queuedPrompt) Before(b queuedPrompt) bool {
 	) < 0
 }
 
-// assumedTPOTMs times the calls that have no recorded duration. If they took no time, sessions without
-// think time would never overlap.
+// assumedTPOTMs is the time per output token of calls that have no recorded duration. If they took no time, sessions
+// without think time would never overlap.
 const assumedTPOTMs = 20
 
-// addPrompts counts the prompts of a task, or queues them.
+// addPrompts queues the prompts of a timed task if the order is [ByTime], and otherwise counts them at once.
 func (c *collector) addPrompts(task *trace.Task) {
 	if c.sharing.Order == ByTask || math.IsNaN(task.ReleaseMs) {
 		for i, blockHashes := range c.blockHasher.Of(task) {
@@ -79,12 +79,8 @@ func (c *collector) flushPromptsBefore(ms float64) {
 
 func (c *collector) addPrompt(t *trace.Task, n *trace.Node, blockHashes []uint64) {
 	blockHashes = tasks.SaltedBlocks(n, blockHashes)
-	reused := c.sharing.addPrompt(
-		blockHashes,
-		int(n.InputTokens),
-		token.Identity(t.ID),
-		token.Identity(cmp.Or(n.Session, t.ID)),
-	)
+	reused := c.sharing.addPrompt(blockHashes, int(n.InputTokens),
+		token.Identity(t.ID), token.Identity(cmp.Or(n.Session, t.ID)))
 	if c.agents != nil {
 		c.agents.addPrompt(n, max(n.Keep, int32(reused)))
 	}

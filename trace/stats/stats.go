@@ -23,16 +23,18 @@ type Stats struct {
 	Input  *Distribution `json:"input_length"`  // tokens of a call's prompt
 	Output *Distribution `json:"output_length"` // tokens a call generates
 	Turns  *Distribution `json:"calls_per_task"`
-	Pauses *Distribution `json:"pause_ms"`        // from the end of a call to the next; nil without calls that wait for calls
+
+	// Pauses are the times from the end of a call to the start of the next; nil if no call waits for another call.
+	Pauses *Distribution `json:"pause_ms"`
 	Tool   *Distribution `json:"tool_ms"`         // durations of tools
 	Wait   *Distribution `json:"wait_ms"`         // durations of waits
 	Gaps   *Distribution `json:"interarrival_ms"` // between tasks; needs two timed tasks
 
-	// Of the calls that have images and state that number; nil without such calls.
+	// Images and ImageTokens are per call, over the calls that state a value above 0; nil without such calls.
 	Images      *Distribution `json:"images,omitempty"`
 	ImageTokens *Distribution `json:"image_tokens,omitempty"`
 
-	Rate    *Rate    `json:"rate"`    // nil with fewer than two timed tasks
+	Rate    *Rate    `json:"rate"`    // nil without two tasks at different times
 	Sharing *Sharing `json:"sharing"` // nil if the trace has only lengths
 
 	Edges      Edges   `json:"edges"`
@@ -133,7 +135,6 @@ type collector struct {
 	lastMs                                         float64 // release of the last timed task
 }
 
-// addTask counts one task.
 func (c *collector) addTask(task *trace.Task) {
 	c.Tasks++
 	if math.IsNaN(task.ReleaseMs) {
@@ -161,7 +162,6 @@ func (c *collector) addTask(task *trace.Task) {
 	}
 }
 
-// addNode counts one node.
 func (c *collector) addNode(task *trace.Task, node *trace.Node) {
 	for _, e := range node.After {
 		c.Edges.add(e)
@@ -198,7 +198,6 @@ func (c *collector) addNode(task *trace.Task, node *trace.Node) {
 	}
 }
 
-// result returns the final statistics.
 func (c *collector) result(o Options) *Stats {
 	c.flushPromptsBefore(math.Inf(1))
 

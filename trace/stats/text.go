@@ -23,10 +23,8 @@ func (d *Distribution) Bars(width int) string {
 		bar := renderBar(float64(b.Count)/float64(maxCount), width)
 		fmt.Fprintf(&text, "%*s – %*s  %s%s %7s  (%.1f %%)\n",
 			edgeWidth, formatThousands(b.From), edgeWidth, formatThousands(b.To),
-			bar,
-			strings.Repeat(" ", width-len([]rune(bar))),
-			formatThousands(float64(b.Count)),
-			100*float64(b.Count)/float64(d.Count))
+			bar, strings.Repeat(" ", width-len([]rune(bar))),
+			formatThousands(float64(b.Count)), 100*float64(b.Count)/float64(d.Count))
 	}
 	return text.String()
 }

@@ -22,8 +22,7 @@ func (d *fitData) addUnmeasuredCells() error {
 			for _, p := range append([]probeDeployment{
 				{"llama-3.1-70b", "nvfp4", 1},
 				{"deepseek-v3", "nvfp4 attention=bf16", 1},
-			},
-				probes...) {
+			}, probes...) {
 				p.tp = 1
 				s, err := p.setup(engine, gpu.Name)
 				if err != nil {
@@ -50,11 +49,11 @@ func calibratedPresets() (names []string) {
 	return names
 }
 
-// clampsAtOne reports whether a group's law is already that of the best kernel. Its factor then stops at 1 in this cell
-// alone, where a barrier would hold up the factor of every GPU with the same terms.
+// clampsAtOne reports whether a group's law already has the efficiency of the best kernel. The group's factor is then
+// clamped at 1 in this cell alone. A barrier would instead raise the factor of every GPU that shares the same terms.
 func (c *scopeCell) clampsAtOne(group int) bool { return c.Floors[group] == 1 }
 
-// findBounds lists each distinct factor once.
+// findBounds rebuilds f.bounds, with one entry for each distinct factor that is not clamped at 1.
 func (f *jointFit) findBounds() {
 	f.bounds = nil
 	indexByKey := map[string]int{}
@@ -79,17 +78,15 @@ func (f *jointFit) findBounds() {
 					max(f.bounds[i].floor, floor),
 					min(f.bounds[i].ceiling, ceiling)
 			} else {
-				indexByKey[string(key)], f.bounds =
-					len(f.bounds),
-					append(f.bounds, factorBound{c, g, floor, ceiling})
+				indexByKey[string(key)], f.bounds = len(f.bounds), append(f.bounds, factorBound{c, g, floor, ceiling})
 			}
 		}
 	}
 }
 
-// A server runs kernels of many shapes, so its mean efficiency stays below the best kernel's. The
-// loss therefore includes a barrier: barrierHeight · exp(−ln(factor / floor) / barrierWidth). Ceilings
-// have the same one.
+// A server runs kernels of many shapes, so its mean efficiency stays below the best kernel's. The loss therefore
+// includes a barrier: barrierHeight · exp(−ln(factor / floor) / barrierWidth). A ceiling has the same barrier,
+// mirrored.
 const barrierHeight, barrierWidth = 3, 0.01
 
 // addBarrier adds the quadratic approximation of the barrier at a floor (sign 1) or a ceiling (sign -1).

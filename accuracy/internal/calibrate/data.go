@@ -30,7 +30,7 @@ func groupName(g int) string {
 // scopeCell is a set of deployments with the same terms and bounds.
 type scopeCell struct {
 	calibration.Scope
-	Floors, Ceilings [numGroups]float64 // 0: none
+	Floors, Ceilings [numGroups]float64 // bounds on each group's factor; 0 means no bound
 }
 
 // groupTimes is an uncalibrated time, split by group.
@@ -42,13 +42,13 @@ type groupTimes struct {
 // timeSample is one measured time. It is predicted as in [accuracy.Split].
 type timeSample struct {
 	Row         int
-	Value, Ms   float64 // as published; as a time
+	Value, Ms   float64 // the value as published, and converted to a time
 	SimulatedMs float64
-	Sigma       float64 // 0: it is not fitted to
+	Sigma       float64 // expected standard deviation of ln(time); 0 excludes the sample from the fit
 
 	Front           groupTimes
 	OtherMs, PassMs float64
-	Pools           []groupTimes // each takes 1 under the simulated factors
+	Pools           []groupTimes // each pool's parts sum to 1 under the factors of the simulation
 	Powers          []float64
 }
 
@@ -62,7 +62,8 @@ type fitData struct {
 	heldOutPublishers []string // publishers whose runs are predicted, but never fitted to
 }
 
-// assignToCell assigns parts to the cell of a setup.
+// assignToCell returns parts as the times of the cell that has the given scope and the bounds of s. It adds the cell if
+// it is new.
 func (d *fitData) assignToCell(s *roofline.Setup, scope calibration.Scope, parts []float64) groupTimes {
 	c := scopeCell{Scope: scope}
 	floors := s.Floors()
@@ -91,8 +92,8 @@ var sigmaByMetric = map[string]float64{
 	results.Saturation: 0.15,
 }
 
-// simulateCases simulates cases under the given terms, with their publishers' own, and replaces their samples.
-// The first call must have all cases.
+// simulateCases simulates cases under the given terms, including the terms of each case's publisher, and replaces their
+// samples. The first call must have all cases, because it creates d.Rows.
 func (d *fitData) simulateCases(cases []*accuracy.Case, terms []calibration.Term) error {
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{
 		Split: true,
@@ -124,14 +125,15 @@ func (d *fitData) simulateCases(cases []*accuracy.Case, terms []calibration.Term
 	return err
 }
 
-// maxLnDrift is the change of ln(time) up to which recorded parts stand for a run.
+// maxLnDrift is the largest change of ln(time) for which a run's recorded parts are still used. Beyond it, the run is
+// simulated again.
 const maxLnDrift = 0.08
 
-// Runs with more clients than maxClients take seconds each, and are simulated only once.
+// Runs with more clients than maxClients take seconds each, so later rounds of the fit do not simulate them again.
 const maxClients = 1500
 
-// driftedCases returns the cases whose prediction by a fit is far from their last simulation. Runs at
-// saturation keep their order of passes under any calibration.
+// driftedCases returns the cases whose prediction by the fit is far from their last simulation. It omits runs with over
+// maxClients clients, and runs at saturation, which keep their order of passes under any calibration.
 func (d *fitData) driftedCases(cases []*accuracy.Case, fit *jointFit) []*accuracy.Case {
 	isFarByID := map[string]bool{}
 	for i := range d.Samples {
@@ -146,7 +148,6 @@ func (d *fitData) driftedCases(cases []*accuracy.Case, fit *jointFit) []*accurac
 	})
 }
 
-// addSample adds the sample of a row.
 func (d *fitData) addSample(row int, outcome *accuracy.Outcome) {
 	split, metric := outcome.Split, d.Rows[row].Figure
 	sample := timeSample{
@@ -174,7 +175,8 @@ func (d *fitData) addSample(row int, outcome *accuracy.Outcome) {
 	if metric != "" {
 		d.Measured = append(d.Measured, outcome.Deployments...)
 	}
-	// Loads in stages test routers and caches, for which the runs have only stand-ins.
+	// Runs with stages or offloading are not fitted to. They test routers and caches, which are simulated only by
+	// stand-ins.
 	if outcome.Value.Stage == "" && d.Rows[row].Traits&calibration.Offload == 0 {
 		sample.Sigma = sigmaByMetric[metric] * max(1, slices.Max(sample.Powers))
 	}
@@ -193,7 +195,7 @@ func (d *fitData) loadCache(path string) error {
 	return cmp.Or(err, gob.NewDecoder(bytes.NewReader(text)).Decode(d))
 }
 
-// saveCache writes the simulations to a cache file, unless it is "".
+// saveCache writes the simulations to a cache file, unless the path is "".
 func (d *fitData) saveCache(path string) error {
 	var text bytes.Buffer
 	if err := gob.NewEncoder(&text).Encode(d); err != nil || path == "" {

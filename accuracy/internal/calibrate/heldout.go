@@ -12,13 +12,13 @@ import (
 
 const numFolds = 5
 
-// recordPredictions enters into the rows what each sample's fit predicts from the sample's recorded parts.
+// recordPredictions predicts each sample from its recorded parts, with the fit that fitOf returns for it, and stores
+// the ratios in d.Rows under fitVariant.
 func (d *fitData) recordPredictions(fitVariant int, fitOf func(*timeSample) *jointFit) {
 	var outcomes []accuracy.Outcome
 	for i := range d.Samples {
 		s := &d.Samples[i]
-		row, ratio := &d.Rows[s.Row],
-			fitOf(s).predictMs(s, fitVariant == results.WithoutDeployment)/s.Ms
+		row, ratio := &d.Rows[s.Row], fitOf(s).predictMs(s, fitVariant == results.WithoutDeployment)/s.Ms
 		if row.Rate() {
 			ratio = 1 / ratio
 		}
@@ -30,7 +30,8 @@ func (d *fitData) recordPredictions(fitVariant int, fitOf func(*timeSample) *joi
 	results.RecordRatios(d.Rows, fitVariant, outcomes)
 }
 
-// crossValidateDeployments cross-validates by folds of deployments.
+// crossValidateDeployments divides the deployments into numFolds folds, and predicts each fold with a fit to the
+// others.
 func (d *fitData) crossValidateDeployments(fullFit *jointFit) {
 	foldByDeployment := map[string]int{}
 	for i := range d.Samples {
@@ -49,8 +50,8 @@ func (d *fitData) crossValidateDeployments(fullFit *jointFit) {
 	})
 }
 
-// crossValidatePublishers fits without each publisher in turn, and predicts that publisher's values. Those of
-// cases come from new simulations, unless they are at saturation.
+// crossValidatePublishers fits without each publisher in turn, and predicts that publisher's values from their recorded
+// parts. It then replaces the predictions for the given cases by new simulations, except for runs at saturation.
 func (d *fitData) crossValidatePublishers(fullFit *jointFit, cases []*accuracy.Case) error {
 	fits := map[string]*jointFit{}
 	for i := range d.Samples {

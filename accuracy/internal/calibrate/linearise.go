@@ -12,8 +12,8 @@ type cellSlopes struct {
 	byGroup [numGroups]float64
 }
 
-// cellPairBlock sums the normal equations of a pair of cells by group. Many residuals share a pair, so this is
-// much less work than adding each to those of the unknowns.
+// cellPairBlock sums the normal equations of a pair of cells by group. Many residuals share a pair, so this is much
+// less work than adding each residual to the equations of the unknowns.
 type cellPairBlock struct {
 	cells    [2]int
 	normal   [numGroups][numGroups]float64
@@ -90,9 +90,7 @@ func (f *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
 
 // linearise makes the normal equations of priors, samples, bounds and order constraints.
 func (f *jointFit) linearise(sigmaScale float64) {
-	f.normalMatrix, f.gradient =
-		linear.Square(len(f.unknowns)),
-		make([]float64, len(f.unknowns))
+	f.normalMatrix, f.gradient = linear.Square(len(f.unknowns)), make([]float64, len(f.unknowns))
 	for i, term := range f.unknowns {
 		f.normalMatrix[i][i], f.gradient[i] =
 			1/(term.priorWidth*term.priorWidth),
@@ -105,11 +103,7 @@ func (f *jointFit) linearise(sigmaScale float64) {
 		ln, slopes := f.lnSample(s)
 		residual := ln - math.Log(s.Ms)
 		z := residual / s.Sigma / sigmaScale
-		equations.add(
-			residual,
-			f.weights[i]*(degreesOfFreedom+1)/(degreesOfFreedom+z*z)/(s.Sigma*s.Sigma),
-			slopes...,
-		)
+		equations.add(residual, f.weights[i]*(degreesOfFreedom+1)/(degreesOfFreedom+z*z)/(s.Sigma*s.Sigma), slopes...)
 	}
 
 	for i := range f.bounds {

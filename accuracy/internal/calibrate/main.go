@@ -79,7 +79,7 @@ func run(d *fitData, rounds int, cache string, quick, allowMissing bool) error {
 		os.WriteFile(results.File, results.Format(d.Rows), 0o666))
 }
 
-// fit records all cases under the terms, unless the cache has them, and fits. Each further round
+// fit simulates all cases under the terms, unless the cache file has their results, and fits. Each further round
 // simulates the cases that have drifted, and fits again.
 func (d *fitData) fit(
 	cases []*accuracy.Case, priors []prior, terms []calibration.Term, rounds int, cache string,

@@ -14,7 +14,7 @@ type orderConstraint struct {
 	Most       float64
 }
 
-// probeDeployment is a deployment whose passes are ranked.
+// probeDeployment is a deployment on whose pass times the order constraints are placed.
 type probeDeployment struct {
 	model, weights string
 	tp             int
@@ -62,18 +62,14 @@ func (d *fitData) addOrderConstraints(terms []calibration.Term) (err error) {
 		// The first three probes are the dense models in bf16.
 		for _, p := range probes[:3] {
 			for _, gpu := range []string{"h200-sxm", "b200-sxm"} {
-				d.constrainRatio(
-					times(probeDeployment{p.model, "fp8", p.tp}, gpu),
-					times(p, gpu),
-					1.15,
-				)
+				d.constrainRatio(times(probeDeployment{p.model, "fp8", p.tp}, gpu), times(p, gpu), 1.15)
 			}
 		}
 	}
 	return err
 }
 
-// constrainNearEngine constrains times to within 25 % of latency.calibration=engine.
+// constrainNearEngine keeps each time within a factor of 1.25 of its value under latency.calibration=engine.
 func (d *fitData) constrainNearEngine(times []groupTimes) {
 	for _, fullyCalibrated := range times {
 		c := d.Cells[fullyCalibrated.Cell]

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
-// prior is the width of the terms of a group at one level.
+// prior gives the standard deviation of ln(factor) for a group's terms at one level. A level, such as
+// "engine+generation", names what the terms depend on.
 type prior struct {
 	group int
 	level string

@@ -64,8 +64,8 @@ func solve(d *fitData, priors []prior) *jointFit {
 	return fit
 }
 
-// refitWithout fits f's terms again without some samples. Terms that only those support are dropped, and the
-// others start where they are.
+// refitWithout returns a new fit without the samples whose rows leftOut selects. Terms that no remaining sample
+// supports are dropped, and the other terms start from their values in f.
 func (f *jointFit) refitWithout(leftOut func(*results.Row) bool) *jointFit {
 	refit := &jointFit{fitData: f.fitData}
 	supported := make([]bool, len(f.unknowns))
@@ -81,13 +81,15 @@ func (f *jointFit) refitWithout(leftOut func(*results.Row) bool) *jointFit {
 		}
 	}
 
-	// Two or three publishers have measured each old version. A new one gets its terms, so one left out does too.
+	// Only two or three publishers have measured each old engine version. A new publisher would get that version's
+	// terms, so the publisher that is left out gets them too.
 	refit.confineToPublisher(func(term *fitTerm) bool { return term.scope.Version() == 0 })
 	refit.descend(3, 20)
 	return refit
 }
 
-// selectSamples chooses the samples. It returns the groups that they have time in, by cell.
+// selectSamples fills f.usedSamples and their weights. It returns, for each cell and group, whether any used sample
+// spends time there.
 func (f *jointFit) selectSamples(leftOut func(*results.Row) bool) [][numGroups]bool {
 	hasTime := make([][numGroups]bool, len(f.Cells))
 	for i := range f.Samples {
@@ -113,8 +115,7 @@ func (f *jointFit) weighSamples() {
 		points[[2]string{f.Rows[s.Row].Group, f.Rows[s.Row].Figure}]++
 	}
 	for _, s := range f.usedSamples {
-		f.weights = append(f.weights, 1/
-			math.Sqrt(points[[2]string{f.Rows[s.Row].Group, f.Rows[s.Row].Figure}]))
+		f.weights = append(f.weights, 1/math.Sqrt(points[[2]string{f.Rows[s.Row].Group, f.Rows[s.Row].Figure}]))
 	}
 }
 
@@ -149,7 +150,7 @@ func (f *jointFit) descend(sigmaScale float64, steps int) {
 	}
 }
 
-// updateFactors updates the factors of all cells.
+// updateFactors recomputes each cell's factors as the products of its terms.
 func (f *jointFit) updateFactors() {
 	f.factors = make([][numGroups]float64, len(f.Cells))
 	for c := range f.factors {
@@ -163,8 +164,8 @@ func (f *jointFit) updateFactors() {
 	}
 }
 
-// predictMs returns a sample's time within the bounds, as the roofline does. Its publisher's own terms
-// apply if knownPublisher is set.
+// predictMs returns a sample's time with each factor clamped to its bounds, as the roofline does. The terms of the
+// sample's publisher apply only if knownPublisher is set.
 func (f *jointFit) predictMs(s *timeSample, knownPublisher bool) float64 {
 	calibratedMs := func(t *groupTimes) (ms float64) {
 		cell, factors := &f.Cells[t.Cell], f.factors[t.Cell]
@@ -209,8 +210,7 @@ group,%s,factor,told,widths
 		unit[i] = 1
 		deviation := math.Sqrt(linear.Cholesky(f.normalMatrix).Solve(unit)[i])
 		text = fmt.Appendf(text, "%s,%s,%.3f,%.2f,%.1f\n",
-			t.Group, t.Cells(), t.Factor, deviation/term.priorWidth,
-			math.Abs(term.lnFactor)/term.priorWidth)
+			t.Group, t.Cells(), t.Factor, deviation/term.priorWidth, math.Abs(term.lnFactor)/term.priorWidth)
 	}
 	return text
 }

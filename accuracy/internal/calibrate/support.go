@@ -3,8 +3,9 @@ package main
 // minSupportFraction is the fraction of a run's time that a group must take for the run to support the group's terms.
 const minSupportFraction = 0.02
 
-// confineToPublisher keeps each term that only one publisher supports to that publisher's runs. One publisher's
-// servers differ from other people's in ways that such a term cannot tell from what it stands for.
+// confineToPublisher restricts each eligible term that fewer than two publishers support to the runs of its main
+// publisher. With one publisher's data, the fit cannot tell the term's effect from the peculiarities of that
+// publisher's servers.
 func (f *jointFit) confineToPublisher(isEligible func(*fitTerm) bool) {
 	support := f.maxTimeFractions()
 	for i := range f.unknowns {

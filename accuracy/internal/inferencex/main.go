@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// benchmarkResult is one benchmark of the input.
+// benchmarkResult is an entry of benchmarks.json.
 type benchmarkResult struct {
 	Hardware, Framework, Model, Precision, Image, Date string
 
@@ -28,8 +28,8 @@ type benchmarkResult struct {
 	Metrics        map[string]float64 // times are in seconds
 }
 
-// isWanted selects the runs of 2026 without speculation or pools. Those with long outputs take long to
-// simulate, so two loads stand for them.
+// isWanted selects DeepSeek-R1 under SGLang on AMD GPUs, from February 2026 on, without speculation or disaggregation.
+// Runs with long outputs are slow to simulate, so they are taken at only two concurrencies.
 func (r *benchmarkResult) isWanted() bool {
 	isStack := strings.HasPrefix(r.Hardware, "mi") && r.Framework == "sglang" && r.Model == "dsr1"
 	isPlain := r.Speculation == "none" && !r.Disagg

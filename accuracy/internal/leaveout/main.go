@@ -35,7 +35,7 @@ const csvHeader = `# Cross-validation errors of kernel tables, holding out a who
 table,format,shapes,shape_median,shape_p90,points,point_median,point_p90,kernels,law_median,law_p90,long,long_median,long_p90
 `
 
-// printTableErrors prints the lines of one table.
+// printTableErrors cross-validates one table, and prints a CSV line for each number format.
 func printTableErrors(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -58,9 +58,8 @@ func printTableErrors(path string) error {
 		return err
 	}
 	for _, e := range errors {
-		fmt.Printf("%s,%s,%s,%s,%s,%s\n",
-			name, e.Format, errorCells(&e.Shapes), errorCells(&e.Points),
-			errorCells(&e.Law), errorCells(&e.LongLaw))
+		fmt.Printf("%s,%s,%s,%s,%s,%s\n", name, e.Format,
+			errorCells(&e.Shapes), errorCells(&e.Points), errorCells(&e.Law), errorCells(&e.LongLaw))
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
-// capacityTargets are the SLOs, in ms, for which the capacity of each deployment is asked.
+// capacityTargets are the SLOs, in ms, at which the capacity of each deployment is computed.
 var capacityTargets = map[string][]float64{
 	calibration.TPOT: {10, 15, 20, 25, 30, 40, 50, 60, 80, 100},
 	calibration.TTFT: {500, 1000, 2000, 5000},
@@ -27,8 +27,8 @@ type sloCapacity struct{ measured, predicted, ifSlower float64 }
 
 func (c sloCapacity) relativeError() float64 { return math.Abs(c.measured/c.predicted - 1) }
 
-// capacities answers each target that the predicted curve of a deployment crosses. In a closed loop, slower
-// passes multiply the latencies and divide the throughput, so nothing is simulated.
+// capacities returns the capacity at each target that the deployment's predicted curve crosses. In a closed loop,
+// slower passes multiply the latencies and divide the throughput, so ifSlower needs no simulation.
 func (c candidate) capacities(metric string) (list []sloCapacity) {
 	for _, targetMs := range capacityTargets[metric] {
 		speed := 1000 / targetMs
@@ -45,8 +45,8 @@ func (c candidate) capacities(metric string) (list []sloCapacity) {
 	return list
 }
 
-// capacityErrors returns the median error of a capacity, and the fraction of the servers that take less than
-// slower passes predict. Each publisher has the same weight.
+// capacityErrors returns the median error of the capacities, and the fraction of them in which the measured capacity is
+// below even the prediction with slower passes. Each publisher has the same weight.
 func capacityErrors(byPublisher map[string][]sloCapacity) (median, belowSlower float64) {
 	var errors, below []publisherValue
 	for _, publisher := range slices.Sorted(maps.Keys(byPublisher)) {
@@ -74,7 +74,8 @@ func (t *loopTimes) point(clients int, metric string) curvePoint {
 	return curvePoint{1000 * t.numRuns / ms, t.perToken / t.numRuns / float64(clients)}
 }
 
-// metricOf returns the measured and the held-out value of a metric of a run, with its row, or zeros.
+// metricOf returns a run's measured value of a metric, its prediction with the publisher left out, and its row of
+// results. It returns zeros if the run has no such row.
 func metricOf(
 	c *accuracy.Case, rowsByID map[string]*results.Row, metric string,
 ) (measured, predicted float64, row *results.Row) {
@@ -86,9 +87,10 @@ func metricOf(
 	return 0, 0, nil
 }
 
-// closedLoops returns the plain servers whose TPOT was measured with three or more numbers of clients. Unlike
-// [candidates], they need no price, and a TTFT only if that is the metric. The table of AMD's GPUs has to be made
-// separately, and is left out so that the results do not depend on whether it is there.
+// closedLoops returns the aggregated servers without a feature under test whose TPOT was measured with three or more
+// numbers of clients. Unlike [candidates], it needs no GPU price, and needs a TTFT only if that is the metric. The
+// table inferencex-amd has to be generated separately, and is left out so that the results do not depend on whether it
+// exists.
 func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (list []candidate) {
 	rowsByID := indexByID(results.HeldOutRows(rows))
 	loops := map[loadedDeployment]map[int][2]loopTimes{} // by clients: measured and predicted

@@ -12,16 +12,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
-// minClearChange is the measured factor from which a change has a direction.
+// minClearChange is the factor by which a measured value must change for the direction of the change to be scored.
 const minClearChange = 1.1
 
 // changeScore holds the errors of some pairs. Each publisher has the same weight.
 type changeScore struct {
 	numPairs, numPublishers int
-	numClear                int     // pairs that have a direction
+	numClear                int     // pairs whose measured change exceeds minClearChange
 	rightFraction           float64 // of those pairs, the fraction whose direction is predicted rightly
 	median, p90             float64 // the factor between the predicted and the measured ratio, less 1
-	singleRunError          float64 // the median error of a side by itself
+	singleRunError          float64 // the median error of one run of a pair
 }
 
 func scoreChanges(pairs []runPair) changeScore {
@@ -59,8 +59,8 @@ func (s changeScore) tableRow(name string) string {
 		direction = formatPercent(s.rightFraction)
 	}
 	return fmt.Sprintf("| %s | %d | %d | %s | %s | %s | %s |",
-		name, s.numPairs, s.numPublishers, direction, formatPercent(s.median),
-		formatPercent(s.p90), formatPercent(s.singleRunError))
+		name, s.numPairs, s.numPublishers, direction,
+		formatPercent(s.median), formatPercent(s.p90), formatPercent(s.singleRunError))
 }
 
 // splitByMetric returns each pair's first throughput or TPOT, and all TTFTs.
@@ -78,7 +78,7 @@ func splitByMetric(pairs []runPair) (speeds, ttfts []runPair) {
 	return speeds, ttfts
 }
 
-// kindNames spells out the short values of the column kind.
+// kindNames maps the short values of the column kind to the names that the page shows.
 var kindNames = map[string]string{
 	"budget":       "token budget",
 	"gpu":          "GPU",
@@ -93,11 +93,8 @@ var kindNames = map[string]string{
 
 // addChanges adds the errors on the published pairs of runs.
 func addChanges(parts map[string]string) error {
-	pairs, err := simulatePairs(filepath.Join(
-		externaldata.Folder(externaldata.MeasurementsVariable),
-		"changes",
-		"pairs.csv",
-	))
+	pairs, err := simulatePairs(
+		filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "changes", "pairs.csv"))
 	if err != nil {
 		return err
 	}

@@ -153,8 +153,8 @@ func (s *clientSweep) curves(rowsByID map[string]*results.Row, fitVariant int) (
 	return measured, predicted
 }
 
-// groupIntoSweeps groups runs by deployment, workload and engine version. It takes only closed loops on aggregated servers
-// that have a row of results and a GPU with a price.
+// groupIntoSweeps groups runs by deployment, workload and engine version. It takes only closed loops on aggregated
+// servers that have a row of results and a GPU with a price.
 func groupIntoSweeps(cases []*accuracy.Case, rowsByID map[string]*results.Row) map[string]*clientSweep {
 	sweeps := map[string]*clientSweep{}
 	for _, c := range cases {

@@ -20,7 +20,7 @@ func indexByID(rows []results.Row) map[string]*results.Row {
 	return index
 }
 
-// bundledOutcomes returns the outcomes that the table holds for the cases.
+// bundledOutcomes rebuilds the outcomes of the cases from the shipped ratios in rows, without simulating.
 func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (outcomes []accuracy.Outcome) {
 	rowsByID := indexByID(rows)
 	for _, c := range cases {
@@ -55,7 +55,8 @@ func summaryRowName(r *results.Row) string {
 	return name + ", " + models
 }
 
-// groupedLines formats a line for each name that some rows have. The name "" drops a row, and empty cells drop a line.
+// groupedLines groups the rows by nameOf, and formats a table line for each group. It skips the rows whose name is "",
+// and the groups for which cellsOf returns "".
 func groupedLines(
 	rows []results.Row, nameOf func(*results.Row) string, cellsOf func([]*results.Row) string,
 ) (lines []string) {
@@ -73,7 +74,8 @@ func groupedLines(
 	return lines
 }
 
-// errorsOf summarises the errors of times.
+// errorsOf summarises the relative errors of the rows that have a prediction. A throughput counts as the time of its
+// run.
 func errorsOf(rows []*results.Row, fitVariant int) fit.Errors {
 	var errors []float64
 	for _, r := range rows {
@@ -97,7 +99,7 @@ func heldOutCells(rows []*results.Row) string {
 		count, cell(results.Shipped), cell(results.WithoutDeployment), cell(results.WithoutPublisher), bias)
 }
 
-// heldOutTable formats the errors, grouped by name.
+// heldOutTable formats the errors of the rows, grouped by nameOf.
 func heldOutTable(rows []results.Row, header string, nameOf func(*results.Row) string) string {
 	return markdownTable("| "+header+" | "+heldOutColumns+" |", groupedLines(rows, nameOf, heldOutCells))
 }
@@ -113,7 +115,8 @@ func summaryTable(rows []results.Row) string {
 	return markdownTable("| figure | "+heldOutColumns+" | each source once |", lines)
 }
 
-// thinlyMeasuredKind names the further row of the summary in which the TPOT of a thinly measured model counts.
+// thinlyMeasuredKind names the extra summary row for the TPOT of models with few measurements. It returns "" for other
+// values, and for long prompts.
 func thinlyMeasuredKind(r *results.Row) string {
 	if !r.IsThinlyMeasured() || r.Figure != calibration.TPOT || r.Prompt > calibration.LongPrompt {
 		return ""
@@ -121,7 +124,7 @@ func thinlyMeasuredKind(r *results.Row) string {
 	return "TPOT, only " + calibration.ThinlyMeasuredModels
 }
 
-// coverageCells returns the cells that say how often the printed range of a metric holds.
+// coverageCells returns the cells that say how often a measured value lies in the range that the program prints.
 func coverageCells(heldOut []results.Row, metric string) string {
 	var total, inside int
 	var fractions []float64
@@ -161,7 +164,8 @@ func rankingAccuracy(outcomes []accuracy.Outcome, heldOut []results.Row) string 
 			}
 			numPairs++
 			for fitVariant := range numRight {
-				if (x < y) == (x*rowsByID[outcome.Value.ID].Ratios[fitVariant] < y*rowsByID[other.Value.ID].Ratios[fitVariant]) {
+				if (x < y) ==
+					(x*rowsByID[outcome.Value.ID].Ratios[fitVariant] < y*rowsByID[other.Value.ID].Ratios[fitVariant]) {
 					numRight[fitVariant]++
 				}
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// imageMetric holds the predicted over the measured values of one metric of the published runs with images.
+// imageMetric holds the ratios predicted / measured of one metric in the published runs with images.
 type imageMetric struct {
 	name, column string
 	fromSummary  func(*metrics.Summary) float64
@@ -35,12 +35,11 @@ func (m *imageMetric) medianError() float64 {
 
 // countNear counts the predictions within a factor of 1.5.
 func (m *imageMetric) countNear() int {
-	return len(slices.DeleteFunc(slices.Clone(m.ratios), func(r float64) bool {
-		return max(r, 1/r) > 1.5
-	}))
+	return len(slices.DeleteFunc(slices.Clone(m.ratios), func(r float64) bool { return max(r, 1/r) > 1.5 }))
 }
 
-// imageMetrics simulates the runs of images/runs.csv. With asText, their images are only tokens.
+// imageMetrics simulates the runs of images/runs.csv that have images. With asText, image tokens are treated as text
+// tokens.
 func imageMetrics(asText bool) ([]*imageMetric, error) {
 	path := filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "images", "runs.csv")
 	t, err := readTable(path)
@@ -84,12 +83,14 @@ func imageMetrics(asText bool) ([]*imageMetric, error) {
 	return compared, nil
 }
 
-// imageOptions holds the setting that each word of the column options stands for, up to its value.
-var imageOptions = strings.NewReplacer("cuda_ipc", "latency.mm_feature_transport=cuda_ipc",
-	"budget=", "engine.max_num_batched_tokens=", "seqs=", "engine.max_num_seqs=",
+// imageOptions translates the words of the column options to settings. A value after "=" is kept.
+var imageOptions = strings.NewReplacer(
+	"cuda_ipc", "latency.mm_feature_transport=cuda_ipc",
+	"budget=", "engine.max_num_batched_tokens=",
+	"seqs=", "engine.max_num_seqs=",
 	"memory=", "engine.gpu_memory_utilization=")
 
-// simulateImages runs a row under the rules of the engines of its time.
+// simulateImages runs a row under the older scheduler rules that match the date of the measurements.
 func simulateImages(r *table.Row, asText bool) (*metrics.Summary, error) {
 	set := strings.Fields(imageOptions.Replace(r.Word("options")))
 	set = append(set,
@@ -110,18 +111,15 @@ func simulateImages(r *table.Row, asText bool) (*metrics.Summary, error) {
 	return simulateSummary(config.Sources{Set: set, Traceless: true}, imageRequests(r, asText), nil)
 }
 
-// simulateSummary simulates a configuration on a trace, or on its own if that is nil.
+// simulateSummary simulates a configuration on t, or on the configured trace if t is nil. onRow, if not nil, receives
+// each request's results.
 func simulateSummary(sources config.Sources, t trace.Trace, onRow func(*metrics.Row)) (*metrics.Summary, error) {
 	c, err := config.Load(sources)
 	if err != nil {
 		return nil, err
 	}
 
-	s, err := config.Prepare(context.Background(), c, config.Options{
-		Trace:   t,
-		Workers: 1,
-		Row:     onRow,
-	})
+	s, err := config.Prepare(context.Background(), c, config.Options{Trace: t, Workers: 1, Row: onRow})
 	if err != nil {
 		return nil, err
 	}
@@ -143,8 +141,8 @@ func imageRequests(r *table.Row, asText bool) trace.Trace {
 		for i := range shuffled {
 			k := random.Below(uint64(i + 1))
 			shuffled[i] = shuffled[k]
-			shuffled[k] = int32(max(1, math.Round(r.Number(column)*
-				(1+float64(spread*(float64(2*i+1)/float64(count)-1))))))
+			shuffled[k] = int32(max(1,
+				math.Round(r.Number(column)*(1+float64(spread*(float64(2*i+1)/float64(count)-1))))))
 		}
 		return shuffled
 	}
@@ -192,7 +190,6 @@ func imageTable() (string, error) {
 		lines), err
 }
 
-// readTable reads a file of published measurements.
 func readTable(path string) (*table.Table, error) {
 	file, err := os.Open(path)
 	if err != nil {

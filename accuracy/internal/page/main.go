@@ -5,9 +5,9 @@
 //	go run ./accuracy/internal/page docs            writes them
 //	go run ./accuracy/internal/page -check docs     fails if they are not up to date
 //
-// The check simulates a sample of the runs. It names the runs that are neither bundled nor under
-// REPRISE_MEASUREMENTS, and their errors stand as they are. Two recorded runs come from REPRISE_DATA.
-// REPRISE_HELD_OUT and REPRISE_TIMED_RUNS hold further sets. Without all four, the check skips the pages and writing fails.
+// The check simulates a sample of the runs. Runs that are neither bundled nor under REPRISE_MEASUREMENTS are reported,
+// and keep their stored errors. Two recorded runs come from REPRISE_DATA. REPRISE_HELD_OUT and REPRISE_TIMED_RUNS hold
+// further sets. If any of these four variables is unset, the check skips the pages and writing fails.
 package main
 
 import (
@@ -89,7 +89,7 @@ func run(dir string, check bool) error {
 	return err
 }
 
-// resimulate enters the errors of the cases that keep accepts.
+// resimulate simulates the cases for which keep returns true, and updates their ratios in rows.
 func resimulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) error {
 	allCases, err := results.Cases()
 	if err != nil {
@@ -123,7 +123,7 @@ func updateResults(rows []results.Row) ([]results.Row, error) {
 	return rows, os.WriteFile(results.File, results.Format(rows), 0o666)
 }
 
-// withStandIns replaces or adds the rows of the runs that need no fit.
+// withStandIns simulates the stand-in runs (see [results.IsStandIn]), and replaces or adds their rows.
 func withStandIns(rows []results.Row) ([]results.Row, error) {
 	cases, err := results.Cases()
 	if err != nil {
@@ -140,13 +140,11 @@ func withStandIns(rows []results.Row) ([]results.Row, error) {
 	}
 
 	renewed := indexByID(fresh)
-	return append(
-		slices.DeleteFunc(rows, func(r results.Row) bool { return renewed[r.ID] != nil }),
-		fresh...,
-	), err
+	return append(slices.DeleteFunc(rows, func(r results.Row) bool { return renewed[r.ID] != nil }), fresh...), err
 }
 
-// The check takes every few cases, and none with many clients or pipeline stages, so that it needs well under a minute.
+// The check takes one case in sampleEvery, and none with over maxClients clients or with pipeline stages, so that it
+// needs well under a minute.
 const (
 	sampleEvery = 3
 	maxClients  = 512
@@ -175,7 +173,8 @@ type generatedFile struct {
 	text []byte
 }
 
-// generateFiles generates the pages, the plots and the tables of ranges.
+// generateFiles returns the contents of the pages, the plots and the tables of ranges and errors. It writes none of
+// them.
 func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	cases, err := accuracy.Bundled()
 	if err != nil {

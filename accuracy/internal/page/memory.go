@@ -23,7 +23,7 @@ const (
 	smallCacheGiB = 10
 )
 
-// radeonCSV describes a card that the catalogue lacks. Only its memory matters, which is from its logs.
+// radeonCSV describes a GPU that the catalogue lacks. Only its memory size matters, which comes from the servers' logs.
 const (
 	radeonFile = "r9700.csv"
 	radeonCSV  = `name,generation,bf16_tflops,fp8_tflops,hbm_gbps,memory_gib,memory_bytes,link_gbps,pcie_gbps,domain
@@ -111,7 +111,7 @@ func planStart(r *table.Row, dir string, knowsSizes bool) (plannedStart, error) 
 	}, nil
 }
 
-// add enters a server. A cache below 1 GiB has no error in per cent.
+// add scores the plan of one server against its log. A cache below 1 GiB counts only for the error in GiB.
 func (s *memoryScore) add(r *table.Row, planned plannedStart) {
 	errorPercent := func(planned, logged float64) float64 { return 100 * math.Abs(planned/logged-1) }
 
@@ -159,11 +159,11 @@ func (s *memoryScore) tableRow(label string) string {
 }
 
 func twoDigits(v float64) float64 {
-	rounded, _ := strconv.ParseFloat(fmt.Sprintf("%.2g", v), 64) // a number
+	rounded, _ := strconv.ParseFloat(fmt.Sprintf("%.2g", v), 64) // a formatted number always parses
 	return rounded
 }
 
-// addMemory adds the parts on the memory plan.
+// addMemory adds the template parts on the errors of the memory plan.
 func addMemory(parts map[string]string) error {
 	folder := filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "memory")
 	named, errNamed := scoreMemory(folder, false)

@@ -18,8 +18,8 @@ type runPair struct {
 	measured, predicted   [2]float64
 }
 
-// simulatePairs reads a table of pairs, and predicts both sides of each. A side is `reprise simulate` with the
-// arguments in the column load, and those in a or b.
+// simulatePairs reads a table of pairs, and predicts both runs of each. A run is `reprise simulate` with the arguments
+// in the column "load", followed by those in the column "a" or "b".
 func simulatePairs(path string) (pairs []runPair, err error) {
 	t, err := readTable(path)
 	if err != nil {
@@ -61,13 +61,13 @@ func simulatePairs(path string) (pairs []runPair, err error) {
 	return pairs, t.Err()
 }
 
-// pairFlags holds the keys of the flags that a pair may have besides --server-command and --set.
+// pairFlags maps the flags that a pair may have, besides --server-command and --set, to their configuration keys.
 var pairFlags = map[string]string{
 	"gpu": "latency.gpu", "input": "trace.input", "output": "trace.output", "shared-prefix": "trace.shared_prefix",
 	"concurrency": "arrival.concurrency", "rate": "arrival.rate", "limit": "limits.requests",
 }
 
-// parseSimulateArgs returns what arguments of `reprise simulate` stand for.
+// parseSimulateArgs converts arguments of `reprise simulate` to the sources of a configuration.
 func parseSimulateArgs(args string) (sources config.Sources, err error) {
 	argv, err := shell.Fields(args, func(string) string { return "" })
 	if err != nil {

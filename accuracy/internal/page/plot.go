@@ -39,7 +39,7 @@ func plotTPOT(outcomes []accuracy.Outcome, experts bool) []byte {
 	return b.Bytes()
 }
 
-// drawPanel draws one engine.
+// drawPanel plots one engine's runs: those of MoE models if experts is set, and otherwise those of dense models.
 func drawPanel(b *bytes.Buffer, engine string, experts bool, outcomes []accuracy.Outcome) {
 	errors, _ := roofline.Common(engine, experts)
 	band := 1 + errors.P90/100
@@ -48,10 +48,8 @@ func drawPanel(b *bytes.Buffer, engine string, experts bool, outcomes []accuracy
 	// The diagonal marks exact predictions, and the shaded band around it spans the P90 error.
 	line := func(from, to, dx, dy float64) string {
 		return fmt.Sprintf("%.1f,%.1f %.1f,%.1f",
-			axisPosition(from*dx),
-			panelSize-axisPosition(from*dy),
-			axisPosition(to*dx),
-			panelSize-axisPosition(to*dy))
+			axisPosition(from*dx), panelSize-axisPosition(from*dy),
+			axisPosition(to*dx), panelSize-axisPosition(to*dy))
 	}
 	fmt.Fprintf(b, `<polygon points="%s %s" fill="#dbe7f5"/>`+"\n",
 		line(lowMs, highMs/band, 1, band), line(highMs, lowMs*band, 1, 1/band))
@@ -60,10 +58,7 @@ func drawPanel(b *bytes.Buffer, engine string, experts bool, outcomes []accuracy
 	numPoints := 0
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.LeftOut != "" ||
-			o.Experts != experts ||
-			o.Case.Engine != engine ||
-			o.Value.Name() != "tpot mean" {
+		if o.LeftOut != "" || o.Experts != experts || o.Case.Engine != engine || o.Value.Name() != "tpot mean" {
 			continue
 		}
 		numPoints++

@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// publisherMedians returns the publishers' median errors in percent, each left out of the fit, in no order.
+// publisherMedians returns each publisher's median error in percent under the fit that leaves that publisher out. The
+// order is unspecified.
 func publisherMedians(rows []*results.Row) (medians []float64) {
 	byPublisher := map[string][]*results.Row{}
 	for _, r := range rows {
@@ -24,7 +25,6 @@ func publisherMedians(rows []*results.Row) (medians []float64) {
 	return medians
 }
 
-// filterRows returns the rows that keep accepts.
 func filterRows(rows []results.Row, keep func(*results.Row) bool) (matches []*results.Row) {
 	for i := range rows {
 		if keep(&rows[i]) {

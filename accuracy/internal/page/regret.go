@@ -40,7 +40,8 @@ func (c deploymentChoice) fixedParts(s servingStack) servingStack {
 	return s
 }
 
-// regrets returns the regret of every question that has a real choice.
+// regrets returns the sorted regrets of all groups of rivals at all target speeds. It omits the questions that do not
+// count; see [deploymentChoice.regret].
 func (c deploymentChoice) regrets(deployments []candidate) (regrets []float64) {
 	type question struct {
 		workload
@@ -66,9 +67,9 @@ func (c deploymentChoice) regrets(deployments []candidate) (regrets []float64) {
 	return regrets
 }
 
-// regret returns how much more the deployment with the lowest predicted cost really costs than the cheapest,
-// or infinity if it does not reach the speed. A question counts if two deployments reach the speed, if they
-// differ in what is chosen, and if the speed limits the load of one.
+// regret returns the fraction by which the measured cost of the predicted winner exceeds the lowest measured cost, or
+// infinity if that winner does not really reach the speed. The question counts if there is a predicted winner, at least
+// two deployments reach the speed, they differ in what is chosen, and the speed limits the load of at least one.
 func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret float64, counts bool) {
 	minCost := math.Inf(1)
 	minPredicted := math.Inf(1)
@@ -101,7 +102,7 @@ func (c deploymentChoice) regret(rivals []candidate, speed float64) (regret floa
 	return chosenCost/minCost - 1, numFastEnough > 1 && chosenCost > 0 && varied && speedLimitsLoad
 }
 
-// percentile returns the nearest of some sorted values.
+// percentile returns the value at the nearest rank, without interpolating.
 func percentile(sorted []float64, fraction float64) float64 {
 	return sorted[int(math.RoundToEven(fraction*float64(len(sorted)-1)))]
 }
@@ -126,12 +127,9 @@ func regretTable(cases []*accuracy.Case, rows []results.Row) (table, headline st
 		numBest, _ := slices.BinarySearch(heldOutRegrets, math.SmallestNonzeroFloat64)
 		bestPercent := 100 * float64(numBest) / float64(len(heldOutRegrets))
 
-		lines = append(lines,
-			fmt.Sprintf("| %s | %d | %s | %.0f %% | %s | %s |",
-				c.name, len(shippedRegrets), formatPercent(percentile(shippedRegrets, 0.9)),
-				bestPercent,
-				formatPercent(percentile(heldOutRegrets, 0.5)),
-				formatPercent(percentile(heldOutRegrets, 0.9))))
+		lines = append(lines, fmt.Sprintf("| %s | %d | %s | %.0f %% | %s | %s |",
+			c.name, len(shippedRegrets), formatPercent(percentile(shippedRegrets, 0.9)), bestPercent,
+			formatPercent(percentile(heldOutRegrets, 0.5)), formatPercent(percentile(heldOutRegrets, 0.9))))
 		if c.gpu && !c.engine {
 			headline = fmt.Sprintf(
 				"%.0f %% of the cases, and in one case of 10 its choice costs over %s more than that",

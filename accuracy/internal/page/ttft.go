@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// addTTFT adds one error of TTFT for all models. The sources differ too much for a finer figure.
+// addTTFT adds one error of TTFT for all models. The sources differ too much for a breakdown by kind of model.
 func addTTFT(parts map[string]string, plain []results.Row) error {
 	errorsBySource, err := timedErrors(externaldata.Folder(externaldata.TimedRunsVariable))
 	if err != nil {
@@ -53,8 +53,8 @@ func medianInterval(values []float64) (low, high float64) {
 	return fit.Quantile(medians, 0.05), fit.Quantile(medians, 0.95)
 }
 
-// timedErrors simulates the runs whose single requests were published. It returns the errors of their median TTFTs
-// in percent, by source.
+// timedErrors simulates the runs for which every request was published. It returns the errors of their median TTFTs in
+// percent, by source.
 func timedErrors(folder string) (map[string][]float64, error) {
 	requests, err := timedRequests(filepath.Join(folder, "requests.csv.gz"))
 	if err != nil {
@@ -79,23 +79,18 @@ func timedErrors(folder string) (map[string][]float64, error) {
 
 		var ttfts []float64 // the published medians are interpolated, unlike the summary's
 		collectTTFT := func(request *metrics.Row) { ttfts = append(ttfts, request.TTFTMs()) }
-		_, err := simulateSummary(
-			sources,
-			trace.Of(trace.Header{}, requests[row.Text("run")]...),
-			collectTTFT,
-		)
+		_, err := simulateSummary(sources, trace.Of(trace.Header{}, requests[row.Text("run")]...), collectTTFT)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, row.Line(), err)
 		}
 
 		source := row.Text("source")
-		errors[source] = append(errors[source],
-			100*math.Abs(fit.Median(ttfts)/row.Number("median_ttft_ms")-1))
+		errors[source] = append(errors[source], 100*math.Abs(fit.Median(ttfts)/row.Number("median_ttft_ms")-1))
 	}
 	return errors, t.Err()
 }
 
-// timedRequests reads the requests of each run.
+// timedRequests reads a table of requests, and returns them as tasks by the name of their run.
 func timedRequests(path string) (map[string][]*trace.Task, error) {
 	t, err := readTable(path)
 	if err != nil {

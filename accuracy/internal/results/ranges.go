@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// HeldOutRows returns the rows that stand for their run and have errors out of sample. Machines of trust C may
-// be slow as a whole, so only runs of features count among those.
+// HeldOutRows returns the rows that represent their run (see [Row].Figure) and have a prediction with their publisher
+// left out. A machine of trust C may be slow as a whole, so its runs count only if they test a feature.
 func HeldOutRows(rows []Row) []Row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r Row) bool {
 		mayBeSlow := r.Trust == "C" && r.Feature == ""
@@ -17,8 +17,8 @@ func HeldOutRows(rows []Row) []Row {
 	})
 }
 
-// SplitByRegion returns the [HeldOutRows] rows inside the region that the other publishers have measured, and those
-// outside it.
+// SplitByRegion divides the [HeldOutRows] by whether a row's deployment lies inside the region that the other
+// publishers have measured.
 func SplitByRegion(rows []Row) (inside, outside []Row) {
 	isOutside := map[calibration.Deployment]bool{} // a deployment's scope names its publisher
 	for i := range rows {
@@ -48,10 +48,10 @@ func SplitByRegion(rows []Row) (inside, outside []Row) {
 // minPublishers is the number of publishers that a class needs for a range of its own.
 const minPublishers = 4
 
-// tailFraction returns the fraction of the ratios that lies outside each end of a range. It is below a tenth because
-// a few publishers spread less than all do. TPOT differs by publisher, so a further one counts as lying
-// outside all known ones (hierarchical conformal prediction: Lee, Barber and Willett, arXiv:2306.06342).
-// TTFT scatters from run to run, and that rule would make its range hold well over 9 of 10.
+// tailFraction returns the fraction of the ratios that lies outside each end of a range. It is below a tenth because a
+// sample of a few publishers varies less than all publishers do. TPOT differs by publisher, so one unseen publisher is
+// assumed to lie outside all known ones (hierarchical conformal prediction: Lee, Barber and Willett, arXiv:2306.06342).
+// TTFT scatters from run to run, and that rule would make its range cover well over 9 of 10 values.
 func tailFraction(metric string, publishers int) float64 {
 	if metric != calibration.TPOT || publishers < minPublishers {
 		return 0.08
@@ -59,15 +59,17 @@ func tailFraction(metric string, publishers int) float64 {
 	return max(0, 0.1-0.4/float64(publishers))
 }
 
-// RangeOf returns the range of a class from [SplitByRegion] rows. A class with too few publishers is widened step
-// by step, and its range spans those of all steps.
+// RangeOf returns a class's range of measured / predicted times, from the rows inside the region (see [SplitByRegion]).
+// A class with too few publishers is widened step by step, and the result spans the ranges of all steps that have at
+// least ten values.
 func RangeOf(rows []Row, metric string, class calibration.Class) calibration.Range {
 	result := calibration.Range{Figure: metric, Class: class, Low: 1, High: 1}
 	anyLayout, anyVendor := class, class
 	anyLayout.Layout = ""
 	anyVendor.Layout, anyVendor.Vendor = "", ""
 
-	// Widen the class by dropping its layout, its vendor, its kind of model and last its prompt length.
+	// Widen the class by dropping its layout, its vendor and its kind of model. As a last resort, use the runs with
+	// short prompts.
 	for _, c := range []calibration.Class{class, anyLayout, anyVendor, {Long: class.Long}, {}} {
 		ratios, numValues := map[string][]float64{}, 0
 		for i := range rows {
@@ -111,8 +113,8 @@ func OutsideRange(rows []Row, metric string) calibration.Range {
 	}
 }
 
-// countsFor reports whether a row's error counts for a metric. TPOT decides the time of a whole run, unless
-// that is at saturation or tests a feature such as a router.
+// countsFor reports whether a row's error counts for a metric. The duration of a whole run counts for TPOT, which
+// dominates it, unless the run is at saturation or tests a feature such as a router.
 func (r *Row) countsFor(metric string) bool {
 	followsTPOT := r.Figure == calibration.Run && r.Feature == ""
 	return r.Figure == metric || (metric == calibration.TPOT && followsTPOT)
@@ -141,8 +143,9 @@ func ratioRange(byPublisher map[string][]float64, tail float64) (low, high float
 	return fit.Quantile(pooled, tail), fit.Quantile(pooled, 1-tail)
 }
 
-// Coverage counts, by publisher, the values of a metric and those of them that lie in their range. Both
-// the fit and the range are made without that publisher. Thinly measured models get a wider range, and do not count.
+// Coverage returns two counts for each publisher: its values of a metric, and how many of them lie in their predicted
+// range. Both the fit and the range are made without that publisher. Thinly measured models get a wider range, and do
+// not count.
 func Coverage(rows []Row, metric string) map[string][2]int {
 	counts := map[string][2]int{}
 	for i := range rows {

@@ -79,7 +79,7 @@ func DescribeMissing(rows []Row, cases []*accuracy.Case) string {
 
 // The fit variants: the ways to predict a value.
 const (
-	Shipped           = iota // as a user's run
+	Shipped           = iota // by the built-in calibration, as in a user's run
 	WithoutDeployment        // by a fit to the other deployments, with its publisher's own terms
 	WithoutPublisher         // by a fit to the other publishers
 	NumFitVariants
@@ -92,11 +92,12 @@ const Saturation = "saturation"
 type Row struct {
 	ID, Table, Group, Metric, Trust string // Table is the source as its table names it
 	calibration.Deployment
-	// Figure is set for the values that stand for their run: TPOT, TTFT, Run or Saturation.
+	// Figure is the metric for which this value represents its run: TPOT, TTFT, Run or Saturation. It is "" for the
+	// run's other values.
 	Figure   string
 	Feature  string
 	Baseline string                  // ID of the same value without the feature
-	Ratios   [NumFitVariants]float64 // predicted / measured; 0: unknown
+	Ratios   [NumFitVariants]float64 // predicted / measured, or 0 if unknown
 	// Verdicts is 1 if the prediction says rightly whether the feature helps, -1 if wrongly, and 0 if
 	// the measured gain is within 5 % of none.
 	Verdicts [NumFitVariants]int
@@ -106,7 +107,7 @@ type Row struct {
 // Rate reports whether the value is a throughput.
 func (r *Row) Rate() bool { return strings.Contains(r.Metric, "throughput") }
 
-// Slower returns the predicted over the measured time.
+// Slower returns the predicted time divided by the measured time.
 func (r *Row) Slower(fitVariant int) float64 {
 	if r.Rate() {
 		return 1 / r.Ratios[fitVariant]
@@ -151,7 +152,8 @@ func NewRows(outcomes []accuracy.Outcome) []Row {
 // range, so its errors are the same in all fit variants.
 func IsStandIn(c *accuracy.Case) bool { return c.Extra["stand_in"] != "" }
 
-// representedMetric returns the metric that v stands for, or "" if another value of its run does.
+// representedMetric returns the metric for which v represents its run, or "" if there is none. Means are preferred to
+// medians.
 func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 	firstMeasured := func(names ...string) string {
 		for _, name := range names {
@@ -162,7 +164,7 @@ func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 		return ""
 	}
 
-	// A throughput or an end-to-end time stands for the whole run only if the case has neither a TPOT nor a run time.
+	// A throughput or an end-to-end time represents the whole run only if the case has neither a TPOT nor a run time.
 	tpot, wholeRun := firstMeasured("tpot mean", "itl mean", "tpot median"), firstMeasured("run_time total")
 	if tpot == "" && wholeRun == "" {
 		wholeRun = firstMeasured("output_throughput total", "output_throughput_per_gpu total",
@@ -193,17 +195,15 @@ func RecordRatios(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 		if o == nil || o.Value.Value == 0 { // a measured 0 has no ratio
 			continue
 		}
-		r.Ratios[fitVariant], r.Verdicts[fitVariant] =
-			math.Round(1000*o.Predicted/o.Value.Value)/1000,
-			0
+		r.Ratios[fitVariant], r.Verdicts[fitVariant] = math.Round(1000*o.Predicted/o.Value.Value)/1000, 0
 		if base := byID[r.Baseline]; base != nil && base.Predicted > 0 && o.Predicted > 0 {
 			r.Verdicts[fitVariant] = directionVerdict(o.Value.Value/base.Value.Value, o.Predicted/base.Predicted)
 		}
 	}
 }
 
-// UpdateShipped enters new predictions as [Shipped]. The fits that leave something out are not kept, so their
-// predictions move by the same factor, as if their terms stayed too.
+// UpdateShipped records new predictions as [Shipped]. The terms of the cross-validation fits are not stored, so their
+// predictions are scaled by the same factor as the shipped one, as if those terms were unchanged too.
 func UpdateShipped(rows []Row, outcomes []accuracy.Outcome) {
 	before := slices.Clone(rows)
 	RecordRatios(rows, Shipped, outcomes)
@@ -228,7 +228,8 @@ func UpdateShipped(rows []Row, outcomes []accuracy.Outcome) {
 	}
 }
 
-// directionVerdict compares the changes of a value. A predicted change within 1 % is no verdict, and so wrong.
+// directionVerdict returns an entry of [Row].Verdicts for the measured and the predicted ratio of a value to its
+// baseline. A predicted change within 1 % has no direction, and so counts as wrong.
 func directionVerdict(measured, predicted float64) int {
 	switch {
 	case math.Abs(math.Log(measured)) <= 0.05:
@@ -241,7 +242,7 @@ func directionVerdict(measured, predicted float64) int {
 
 var fitVariantColumns = [NumFitVariants]string{"shipped", "without_deployment", "without_publisher"}
 
-// Format returns the table as a file. Writes to a buffer cannot fail.
+// Format returns the table as a gzipped CSV file. It has no error, since writes to a buffer cannot fail.
 func Format(rows []Row) []byte {
 	var text bytes.Buffer
 	w := gzip.NewWriter(&text)

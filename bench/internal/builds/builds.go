@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Program returns the program that version names: that of this checkout if it is empty, and otherwise a file or
-// that of a commit. It builds them in out.
+// Program returns the path of the program that version names. An empty version means this checkout, and any other is
+// the path of a program or a commit. A checkout or a commit is built into the folder out.
 func Program(version, out string) (string, error) {
 	out, err := filepath.Abs(out)
 	if err != nil {
@@ -66,7 +66,7 @@ func compile(source, program string) (string, error) {
 	return program, err
 }
 
-// runTool runs a tool in a folder, and returns what it printed.
+// runTool runs a tool in dir, and returns its standard output without surrounding white space.
 func runTool(dir, tool string, args ...string) (string, error) {
 	cmd := exec.Command(tool, args...)
 	cmd.Dir = dir

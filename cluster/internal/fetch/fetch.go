@@ -22,9 +22,9 @@ type Load struct {
 	ToBlock      int32    // lowered to the first missing block if a holder has evicted some
 	Sources      []kvcache.Source
 	Stale        int32   // blocks that their holder no longer had
-	Skipped      []int32 // by source: leading blocks that the target had got meanwhile; nil: none
+	Skipped      []int32 // by source: leading blocks that reached the target in another way; nil: none
 	BeganMs      float64
-	Prefetch     bool // it fills the host memory before the engine gets the request
+	Prefetch     bool // the load fills the host memory before the engine gets the request
 	Cancelled    bool // its request has been cancelled
 	pendingMoves int
 }
@@ -50,7 +50,7 @@ type Move struct {
 	sourceIndex             int   // in Load.Sources
 }
 
-// skip takes the first blocks out of a move.
+// skip removes leading blocks from a move, and records their number in Load.Skipped.
 func (m *Move) skip(blocks int32) {
 	if blocks == 0 {
 		return
@@ -67,9 +67,9 @@ func (m *Move) skip(blocks int32) {
 // Route is the way from one tier into device memory.
 type Route struct {
 	GBps, LatencyMs float64
-	// Link, if set, is a link that all targets of a store share, in place of a holder's lane. It queues bytes, and
-	// returns when they have passed. On such a route, LatencyMs runs from when a move is queued, and so overlaps its
-	// wait.
+	// Link, if set, models a link that all targets of a store share, in place of a holder's lane. It queues a transfer,
+	// and returns when the transfer ends. On such a route, LatencyMs starts when a move is queued, and so overlaps with
+	// the move's time in the queue.
 	Link func(target int32, bytes, atMs float64) (endMs float64)
 	// Holds returns how many of the blocks [from, to) a holder still has when their move starts.
 	Holds func(holder int32, hashes []uint64, from, to int32, nowMs float64) int32
@@ -89,7 +89,7 @@ type lane struct {
 type Network struct {
 	Routes     [tier.Count]Route
 	BlockBytes float64
-	Extra      int32                      // what each move also carries: windows and states, in blocks
+	Extra      int32                      // blocks added to each move, for sliding windows and Mamba states
 	HangEndMs  func(target int32) float64 // earliest time of a move from or to a target
 	Started    func(*Move)                // may be nil
 	// Arrived counts the leading blocks of a source that have reached a load's target meanwhile, as through another
@@ -97,7 +97,7 @@ type Network struct {
 	Arrived func(l *Load, s kvcache.Source, nowMs float64, afterScheduling bool) int32
 
 	lanes          [][tier.Count]lane // by target
-	storeLane      lane               // stands for the far end of a [Route.Link]; nobody waits for it
+	storeLane      lane               // a placeholder for the sending end of a [Route.Link]; no move waits for it
 	nextSeq        int                // counts the moves ever queued
 	running        []*Move
 	waitingTargets []int32 // targets whose lanes may have a queue, ascending
@@ -163,8 +163,8 @@ func (n *Network) Enqueue(l *Load, nowMs float64) {
 	}
 }
 
-// Backlog returns the remaining time of what a holder has to send from a tier: the rest of the
-// running move and the full durations of those that wait.
+// Backlog returns how long a holder needs to send its moves from a tier: the rest of the running move plus the full
+// durations of the queued moves.
 func (n *Network) Backlog(from tier.Tier, holder int32, nowMs float64) float64 {
 	ms := 0.0
 	if m := n.lanes[holder][from].sending; m != nil {
@@ -192,9 +192,7 @@ func (n *Network) Start(nowMs float64) {
 
 	// Stop watching the targets whose queues are all empty.
 	n.waitingTargets = slices.DeleteFunc(n.waitingTargets, func(target int32) bool {
-		return !slices.ContainsFunc(n.lanes[target][:], func(l lane) bool {
-			return len(l.queue) > 0
-		})
+		return !slices.ContainsFunc(n.lanes[target][:], func(l lane) bool { return len(l.queue) > 0 })
 	})
 }
 
@@ -236,8 +234,7 @@ func (n *Network) startMove(move *Move, nowMs float64) {
 		return
 	}
 
-	move.Moved = n.Routes[source.Tier()].Holds(
-		move.holder, load.Hashes, source.From, source.From+source.Blocks, nowMs)
+	move.Moved = n.Routes[source.Tier()].Holds(move.holder, load.Hashes, source.From, source.From+source.Blocks, nowMs)
 	move.EndMs = n.endMs(move, max(nowMs, n.HangEndMs(load.Target), n.HangEndMs(move.holder)))
 	if move.Moved < source.Blocks {
 		n.cutShort(move, source.Blocks-move.Moved)
@@ -247,7 +244,8 @@ func (n *Network) startMove(move *Move, nowMs float64) {
 	}
 }
 
-// cutShort ends a load after the blocks that a move carries. lost counts the further blocks that it was meant to carry.
+// cutShort ends a load after the blocks that a move carries. lostBlocks counts the further blocks that the move was
+// meant to carry.
 func (n *Network) cutShort(m *Move, lostBlocks int32) {
 	m.Load.Stale += lostBlocks
 	m.Load.ToBlock = min(m.Load.ToBlock, m.Source.From+m.Moved)
@@ -273,7 +271,8 @@ func (n *Network) NextMs() float64 {
 	return next
 }
 
-// Finish ends the moves that end at nowMs, by (target, row, submission), and calls onDone for each completed load.
+// Finish ends the moves that are due by nowMs, ordered by target, row and submission. It calls onDone for each load
+// that is then complete.
 func (n *Network) Finish(nowMs float64, onDone func(*Load)) {
 	var ending []*Move
 	n.running = slices.DeleteFunc(n.running, func(m *Move) bool {
@@ -305,7 +304,7 @@ func (n *Network) Finish(nowMs float64, onDone func(*Load)) {
 	}
 }
 
-// endMove counts a move as finished, and reports the load after its last one.
+// endMove counts a move as finished, and calls onDone after the load's last move.
 func (l *Load) endMove(onDone func(*Load)) {
 	l.pendingMoves--
 	if l.pendingMoves == 0 {

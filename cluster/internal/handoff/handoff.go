@@ -37,7 +37,8 @@ const (
 	Finish // forget the hand-off
 )
 
-// rule issues an action once every event in after has occurred, provided that none in unless has.
+// rule issues its action once all events of the set rule.after have occurred, provided that no event of the set
+// rule.unless has occurred.
 type rule struct {
 	action        Action
 	after, unless Event

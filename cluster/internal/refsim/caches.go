@@ -2,13 +2,15 @@ package refsim
 
 import "slices"
 
-// metaStore is the meta store of a bucket (docs/design/buckets.md 6.1).
+// metaStore indexes which instances of a bucket hold which blocks (docs/design/buckets.md 6.1).
 type metaStore struct {
 	ttlMs, withdrawMs float64
 	entries           map[string]map[int]metaEntry // by hash and instance
 }
 
-type metaEntry struct{ publishedMs, withdrawnMs float64 } // when the entry was last renewed, and when it is withdrawn
+// metaEntry is an instance's entry for one block. publishedMs is when it was last renewed, and withdrawnMs is when it
+// is withdrawn.
+type metaEntry struct{ publishedMs, withdrawnMs float64 }
 
 func (s *metaStore) publish(hash string, instance int, nowMs float64) {
 	if s.entries[hash] == nil {
@@ -17,7 +19,7 @@ func (s *metaStore) publish(hash string, instance int, nowMs float64) {
 	s.entries[hash][instance] = metaEntry{nowMs, inf}
 }
 
-// withdraw says that an instance has lost its last copy of a block.
+// withdraw records that an instance has lost its last copy of a block.
 func (s *metaStore) withdraw(hash string, instance int, nowMs float64) {
 	if e, ok := s.entries[hash][instance]; ok {
 		e.withdrawnMs = min(e.withdrawnMs, nowMs+s.withdrawMs)
@@ -66,7 +68,7 @@ func (s *metaStore) clone() *metaStore {
 	return c
 }
 
-// hostCache is the host memory of an instance: blocks, the least recent first.
+// hostCache is the host memory of an instance. Its blocks are ordered from least to most recently used.
 type hostCache struct {
 	capacity   int
 	blocks     []string

@@ -43,7 +43,7 @@ type pass struct {
 type chunk struct {
 	request                *request
 	newTokens, priorTokens int  // tokens computed in this pass, and before it
-	yieldsToken            bool // the pass samples a token for it
+	yieldsToken            bool // the pass samples a token for the request
 }
 
 // registration lists a request's blocks that were registered when a pass was scheduled.
@@ -112,7 +112,6 @@ func newInstance(s *Settings, b *bucket, id int) *instance {
 	return in
 }
 
-// blocksFor returns how many blocks hold so many tokens.
 func (in *instance) blocksFor(tokens int) int {
 	return (tokens + in.settings.Engine.BlockSize - 1) / in.settings.Engine.BlockSize
 }
@@ -139,7 +138,8 @@ func (in *instance) chunkLimit() int {
 }
 
 // runScheduler calls schedule until maxInFlight passes are in flight, a step is empty while a pass is in flight, or a
-// step changes nothing. It reports whether anything changed.
+// step changes nothing. If no step has changed anything, a stuck request fails. The result says whether anything
+// changed.
 func (in *instance) runScheduler() bool {
 	changed := false
 	for in.schedulerDue && !in.emptyStepQueued && len(in.passesInFlight) < in.maxInFlight {
@@ -171,9 +171,7 @@ func (in *instance) schedule() (p *pass, changed bool) {
 	}
 
 	// Requests whose loads have ended are admitted before the waiting ones.
-	for p.tokenBudget > 0 &&
-		len(in.waiting)+len(in.finishedLoads) > 0 &&
-		len(in.running) < in.settings.maxSeqs() {
+	for p.tokenBudget > 0 && len(in.waiting)+len(in.finishedLoads) > 0 && len(in.running) < in.settings.maxSeqs() {
 		if len(in.finishedLoads) > 0 {
 			if !in.admitLoaded(p) {
 				break
@@ -219,7 +217,7 @@ func (in *instance) scheduleRunning(p *pass) (preempted bool) {
 	return preempted
 }
 
-// pickVictim picks the request to preempt (docs/design/schedulers.md 3).
+// pickVictim returns the request to preempt (docs/design/schedulers.md 3).
 func (in *instance) pickVictim() *request {
 	if !in.settings.byPriority() {
 		return in.running[len(in.running)-1]
@@ -261,8 +259,8 @@ func (in *instance) preempt(req *request) {
 	in.enqueue(req, 0)
 }
 
-// enqueue inserts a request into the waiting queue at index, or by priority under that policy
-// (docs/design/schedulers.md 3).
+// enqueue inserts a request into the waiting queue at index. The priority policy ignores index and keeps the queue
+// sorted (docs/design/schedulers.md 3).
 func (in *instance) enqueue(req *request, index int) {
 	if in.settings.byPriority() {
 		for index = 0; index < len(in.waiting) && in.waiting[index].comparePriority(req) < 0; index++ {
@@ -327,7 +325,7 @@ func (in *instance) register(req *request, n int) registration {
 // docs/design/buckets.md 6.1). began reports whether it started a load instead.
 func (in *instance) admitHead(p *pass) (began, ok bool) {
 	req := in.waiting[0]
-	totalBlocks := in.blocksFor(req.knownTokens())                            // the blocks of all its known tokens
+	totalBlocks := in.blocksFor(req.knownTokens())
 	hashes := req.hashes[:(req.knownTokens()-1)/in.settings.Engine.BlockSize] // one token must be left to compute
 	var hits []*block
 	if in.settings.Engine.EnablePrefixCaching {
@@ -401,8 +399,7 @@ func (in *instance) admit(p *pass, req *request, cached, n int) {
 // failStuck fails a request that cannot be admitted even on an idle engine. The real schedulers would
 // let it wait forever.
 func (in *instance) failStuck() bool {
-	if len(in.passesInFlight)+len(in.running)+len(in.activeLoads) > 0 ||
-		len(in.waiting)+len(in.finishedLoads) == 0 {
+	if len(in.passesInFlight)+len(in.running)+len(in.activeLoads) > 0 || len(in.waiting)+len(in.finishedLoads) == 0 {
 		return false
 	}
 

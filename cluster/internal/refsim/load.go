@@ -173,7 +173,8 @@ func (in *instance) beginLoad(req *request, hits []*block, runs []*blockRun) {
 }
 
 // finish ends a load. Its blocks enter the prefix cache and the meta store, and blocks from other instances also enter
-// the host memory. If another load has brought some blocks meanwhile, the request shares those and frees its own.
+// the host memory. If another load has brought some of the blocks meanwhile, the request shares those copies and frees
+// its own.
 func (l *blockLoad) finish() {
 	in := l.instance
 	bucket := l.instance.bucket
@@ -207,8 +208,7 @@ func (l *blockLoad) finish() {
 	}
 
 	for _, r := range slices.Backward(l.runs) {
-		for i := min(r.from+r.numBlocks, l.usableBlocks) - 1; i >= r.from &&
-			!r.fromHost && in.host.capacity > 0; i-- {
+		for i := min(r.from+r.numBlocks, l.usableBlocks) - 1; i >= r.from && !r.fromHost && in.host.capacity > 0; i-- {
 			in.host.put(l.hashes[i])
 		}
 	}
@@ -237,9 +237,7 @@ func (b *bucket) backlogMs(owner int) float64 {
 func (b *bucket) startTransfers() bool {
 	changed := false
 	for {
-		index := slices.IndexFunc(b.runs, func(r *blockRun) bool {
-			return r.state == runQueued && b.mayStart(r)
-		})
+		index := slices.IndexFunc(b.runs, func(r *blockRun) bool { return r.state == runQueued && b.mayStart(r) })
 		if index < 0 {
 			return changed
 		}
@@ -278,7 +276,7 @@ func (b *bucket) countArrived(r *blockRun) (n int) {
 }
 
 // startTransfer starts a run, without the blocks that have arrived meanwhile. If the owner has lost a block, the load
-// ends before it.
+// ends before that block.
 func (b *bucket) startTransfer(run *blockRun) {
 	run.numSkipped = b.countArrived(run)
 	from := run.from + run.numSkipped
@@ -297,8 +295,7 @@ func (b *bucket) startTransfer(run *blockRun) {
 		l := run.load
 		run.numMoved = 0
 		for run.numMoved < n &&
-			(owner.pool.hasComputed(l.hashes[from+run.numMoved]) ||
-				owner.host.has(l.hashes[from+run.numMoved])) {
+			(owner.pool.hasComputed(l.hashes[from+run.numMoved]) || owner.host.has(l.hashes[from+run.numMoved])) {
 			run.numMoved++
 		}
 		if run.numMoved < n {
@@ -327,7 +324,7 @@ func (b *bucket) startTransfer(run *blockRun) {
 	})
 }
 
-// end ends a run, and its load with the last one.
+// end marks a run as done, and finishes its load if no other run is left.
 func (r *blockRun) end() {
 	r.state = runDone
 	if !slices.ContainsFunc(r.load.runs, func(o *blockRun) bool { return o.state != runDone }) {
@@ -335,7 +332,8 @@ func (r *blockRun) end() {
 	}
 }
 
-// dropArrived ends the queued runs behind one that has ended, as long as all their blocks have reached the device.
+// dropArrived ends the runs that are queued in the lane of an ended run. It stops at the first run that has a block
+// that has not reached the device.
 func (b *bucket) dropArrived(ended *blockRun) {
 	for _, r := range b.runs {
 		if r.state != runQueued || r.fromHost != ended.fromHost || r.load.instance != ended.load.instance {
@@ -349,7 +347,7 @@ func (b *bucket) dropArrived(ended *blockRun) {
 	}
 }
 
-// endTransfers completes the transfers that end now, by instance and submission order.
+// endTransfers completes the transfers that end now, ordered by instance, row and submission.
 func (b *bucket) endTransfers() bool {
 	var ending []*blockRun
 	for _, r := range b.runs {

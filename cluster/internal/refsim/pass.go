@@ -10,7 +10,7 @@ import (
 func (in *instance) startPass(p *pass) {
 	cost := latency.Pass{PoolTokens: int64(in.settings.Engine.NumGPUBlocks * in.settings.Engine.BlockSize)}
 	for _, c := range p.chunks {
-		// Several tokens after the prompt are recomputed after a preemption, and count as a prefill too.
+		// A chunk of several tokens past the prompt is a recomputation after a preemption, and counts as a prefill too.
 		if c.priorTokens < c.request.call.Prompt || c.newTokens > 1 {
 			cost.AddPrefill(int64(c.newTokens), int64(c.priorTokens))
 		} else {
@@ -69,7 +69,6 @@ func (in *instance) publish(reg registration) {
 	}
 }
 
-// deliverToken delivers one output token.
 func (in *instance) deliverToken(req *request, atMs float64) {
 	req.row.TokenMs = append(req.row.TokenMs, atMs)
 	runningIndex := slices.Index(in.running, req)

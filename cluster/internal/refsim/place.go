@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// place routes a call: views, global router, local router, submission.
+// place routes a call through the global and the local router, and logs the decision.
 func (s *Service) place(call *Call) error {
 	row := &s.Rows[call.Row]
 	nan := math.NaN()
@@ -94,8 +94,8 @@ func (s *Service) placeIn(b *bucket, globalView routing.BucketView, r *routing.R
 	return nil
 }
 
-// newRequest returns the request for a call, with a hash for each of its blocks. A hash here spells out all tokens up
-// to the end of its block, and a token that is unknown gets a text that no other call has.
+// newRequest returns the request for a call, with a hash for each full block. A hash here is a string that lists all
+// tokens up to the end of its block. An unknown token gets a text that no other call has.
 func (s *Settings) newRequest(c *Call, row *Row) *request {
 	req := &request{row: row, call: c, maxOutputs: c.Output}
 	if m := s.Engine.MaxModelLen; m != nil {
@@ -128,7 +128,7 @@ func (in *instance) submit(req *request, atMs float64) {
 	in.schedulerDue = true
 }
 
-// rejectReason returns why a request can never be served (docs/models.md).
+// rejectReason returns why a request can never be served (docs/models.md), or "".
 func (in *instance) rejectReason(req *request) string {
 	e := &in.settings.Engine
 	maxBlocks := in.blocksFor(req.call.Prompt + req.maxOutputs - 1) // the last token is never computed

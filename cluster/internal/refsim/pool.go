@@ -9,7 +9,7 @@ type block struct {
 	refs int
 }
 
-// blockPool is the blocks of one instance (docs/design/schedulers.md 1).
+// blockPool holds the GPU blocks of one instance (docs/design/schedulers.md 1).
 type blockPool struct {
 	freeQueue    []*block            // free blocks in eviction order
 	copiesByHash map[string][]*block // in registration order
@@ -33,7 +33,7 @@ func newBlockPool(size int) *blockPool {
 func (p *blockPool) numFree() int { return len(p.freeQueue) }
 func (p *blockPool) numUsed() int { return p.capacity - len(p.freeQueue) }
 
-// allocate allocates n blocks and evicts their cached content.
+// allocate takes n blocks from the front of the free queue, and evicts their cached content.
 func (p *blockPool) allocate(n int) []*block {
 	var taken []*block
 	for _, b := range p.freeQueue[:n] {
@@ -59,7 +59,7 @@ func (p *blockPool) evict(b *block) {
 	}
 }
 
-// addRefs adds a reference to each block.
+// addRefs adds a reference to each block, and takes the unreferenced blocks out of the free queue.
 func (p *blockPool) addRefs(blocks []*block) {
 	for _, b := range blocks {
 		if b.refs == 0 {
@@ -99,7 +99,6 @@ func (p *blockPool) findPrefix(hashes []string) []*block {
 	return run
 }
 
-// hasComputed reports whether a computed copy is cached.
 func (p *blockPool) hasComputed(hash string) bool { return p.isComputed[hash] }
 
 func (p *blockPool) register(b *block, hash string) {

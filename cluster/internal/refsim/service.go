@@ -12,10 +12,10 @@ import (
 
 var inf = math.Inf(1)
 
-// Settings are the configuration keys that the model supports. A capacity or bandwidth of 0
-// disables a tier.
+// Settings are the configuration keys that the reference implementation supports. A capacity or bandwidth of 0 disables
+// a tier.
 type Settings struct {
-	Engine engine.Settings // rules vllm
+	Engine engine.Settings // only vLLM's scheduling rules are supported
 	Model  latency.Model
 	HostMs float64
 
@@ -32,7 +32,7 @@ type Settings struct {
 	Global  routing.GlobalSettings
 	Seed    uint64
 	Buckets []routing.Bucket // in order of their ids
-	Sizes   []int            // instances
+	Sizes   []int            // the number of instances in each bucket
 }
 
 func (s *Settings) hostOn() bool   { return s.HostBlocks > 0 && s.HostGBps > 0 }
@@ -78,7 +78,7 @@ type Call struct {
 	ID, Session string
 	AtMs        float64
 	Priority    int     // smaller is more urgent
-	Arrival     float64 // orders calls of a priority
+	Arrival     float64 // orders calls of equal priority
 	Prompt      int     // tokens
 	Output      int
 	Tokens      []uint64   // the prompt, then the output if it is reusable; nil: unknown
@@ -163,10 +163,7 @@ func New(settings *Settings) *Service {
 		for k := range n {
 			b.instances = append(b.instances, newInstance(settings, b, k))
 			b.placement.Topology(
-				routing.Change{State: routing.Ready, Worker: int32(k), Targets: []int32{int32(k)}},
-				0,
-				nil,
-			)
+				routing.Change{State: routing.Ready, Worker: int32(k), Targets: []int32{int32(k)}}, 0, nil)
 		}
 		b.placement.Settled(0, nil)
 		service.buckets = append(service.buckets, b)
@@ -199,7 +196,6 @@ func (s *Service) Run(calls []Call) error {
 	}
 }
 
-// nextEventMs returns the time of the next event.
 func (s *Service) nextEventMs() float64 {
 	next := inf
 	if len(s.pendingCalls) > 0 {

@@ -28,8 +28,7 @@ func (l *prefixLookup) prefixByInstance() []int32 {
 
 func (l *prefixLookup) predictedPrefix() int32 {
 	if l.bucket.settings.remoteOn() {
-		return int32(l.resolveStore().combinedPrefix(
-			l.promptHashes(), len(l.bucket.instances), l.atMs))
+		return int32(l.resolveStore().combinedPrefix(l.promptHashes(), len(l.bucket.instances), l.atMs))
 	}
 	return slices.Max(l.prefixByInstance())
 }
@@ -120,7 +119,7 @@ type snapshot struct {
 	store         *metaStore
 }
 
-// currentState returns the current state.
+// currentState returns a snapshot that shares the bucket's live meta store.
 func (b *bucket) currentState() snapshot {
 	s := snapshot{atMs: b.nowMs, store: b.metaStore}
 	v := &localView{bucket: b}
@@ -186,12 +185,7 @@ func (v *bucketView) Counts() routing.Counts  { return v.counts }
 func (v *bucketView) AgeMs() float64          { return v.ageMs }
 
 func (v *bucketView) Predicted() int32 {
-	return (&prefixLookup{
-		bucket:  v.bucket,
-		request: v.request,
-		store:   v.store,
-		atMs:    v.atMs,
-	}).predictedPrefix()
+	return (&prefixLookup{bucket: v.bucket, request: v.request, store: v.store, atMs: v.atMs}).predictedPrefix()
 }
 
 func (v *bucketView) DrainMs() (float64, bool) {

@@ -10,7 +10,7 @@ type Stream struct {
 	key     [8]uint32
 	counter uint64 // number of the next block
 	block   [8]uint64
-	numUsed int // numbers of block that have been returned
+	numUsed int // elements of block that Uint64 has returned
 }
 
 // New expands a seed into a key with PCG32, as SeedableRng::seed_from_u64 does.

@@ -29,7 +29,7 @@ func main() {
 		Doc:  "the instance with the most free KV blocks",
 		Keys: []string{"load_alpha"},
 		New: func(s routing.Settings, _ *arrival.Rand) routing.Placement {
-			// Gauges makes replay refuse the router: a client cannot see KV blocks.
+			// With routing.Gauges, `reprise replay` rejects this router, since a client cannot see KV blocks.
 			return routing.Immediate(mostFree{s.LoadAlpha}, routing.Views|routing.Gauges)
 		},
 	})

@@ -1,5 +1,5 @@
-// Package memory finds how much memory the process may use, so that a load that needs more is refused
-// with that limit. It reads the files of Linux, and knows no limit on other systems.
+// Package memory finds how much memory the process may use, so that a workload that needs more can be rejected with a
+// message that names the limit. It reads Linux's /proc and /sys, and finds no limit on other systems.
 package memory
 
 import (
@@ -15,17 +15,17 @@ import (
 // Limit is the most memory that the heap can have.
 type Limit struct {
 	Bytes  float64 // 0 if it is not known
-	Source string  // what sets it
+	Source string  // what sets the limit, such as "ulimit -v"
 }
 
 func (l Limit) String() string {
 	return fmt.Sprintf("%s leaves %.1f GiB", l.Source, l.Bytes/(1<<30))
 }
 
-// Available returns the limit as it was when it was first asked for.
+// Available returns the process's limit, which is read once, on the first call.
 var Available = sync.OnceValue(func() Limit { return readLimit(os.DirFS("/")) })
 
-// readLimit returns the lowest of the limits in a file system.
+// readLimit returns the lowest of the machine's memory and swap, the cgroup limits and the ulimits.
 func readLimit(root fs.FS) (lowest Limit) {
 	// numberAfter returns the number that follows the prefix of a line, or 0, as for "max" and "unlimited".
 	numberAfter := func(file, prefix string) float64 {
@@ -49,8 +49,7 @@ func readLimit(root fs.FS) (lowest Limit) {
 	// With cgroup v2, the limits of the process's cgroup and of all its ancestors apply.
 	cgroups, _ := fs.ReadFile(root, "proc/self/cgroup")
 	_, cgroupPath, _ := strings.Cut(string(cgroups), "0::")
-	for dir := path.Join("sys/fs/cgroup",
-		strings.TrimSpace(cgroupPath)); strings.HasPrefix(dir, "sys/fs/cgroup"); dir = path.Dir(dir) {
+	for dir := path.Join("sys/fs/cgroup", strings.TrimSpace(cgroupPath)); strings.HasPrefix(dir, "sys/fs/cgroup"); dir = path.Dir(dir) {
 		consider(numberAfter(dir+"/memory.max", ""), "the memory limit of the cgroup")
 	}
 

@@ -3,7 +3,7 @@ package optional
 
 import "math"
 
-// Or returns a value, or fallback if it is missing.
+// Or returns *value, or fallback if value is nil.
 func Or[T any](value *T, fallback T) T {
 	if value == nil {
 		return fallback
@@ -11,7 +11,7 @@ func Or[T any](value *T, fallback T) T {
 	return *value
 }
 
-// Finite returns nil for NaN and the infinities, which JSON cannot represent.
+// Finite returns a pointer to v, or nil for NaN and the infinities, which JSON cannot represent.
 func Finite(v float64) *float64 {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return nil
@@ -19,7 +19,7 @@ func Finite(v float64) *float64 {
 	return &v
 }
 
-// IfNaN returns a number, or fallback if it is NaN.
+// IfNaN returns fallback if v is NaN, and otherwise v.
 func IfNaN(v, fallback float64) float64 {
 	if math.IsNaN(v) {
 		return fallback

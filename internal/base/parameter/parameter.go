@@ -1,8 +1,9 @@
-// Package parameter holds the keys that routers and scalers declare for themselves, and that a
-// configuration sets in its section policy.
+// Package parameter holds the keys that routers and scalers declare for themselves, and that a configuration sets in
+// its "policy" section.
 //
-// A policy in Go declares them as a struct of defaults, and a program in its greeting. The section is a
-// struct too, built at run time, so that its keys are read and checked like all others.
+// A policy written in Go declares its keys as a struct of defaults, and an external program declares them in its
+// greeting message. The section is a struct too, built at run time, so that its keys are read and checked like all
+// others.
 package parameter
 
 import (
@@ -20,8 +21,8 @@ type Parameter struct {
 
 var supportedKinds = []reflect.Kind{reflect.Float64, reflect.Int, reflect.Bool, reflect.String}
 
-// Of lists the fields of a struct, or of the one that v points to. nil has none. It panics unless each field
-// is exported, has a yaml tag, and is a float64, an int, a bool or a string.
+// Of lists the fields of v, which is a struct, a pointer to a struct, or nil. It panics unless each field is exported,
+// has a yaml tag, and is a float64, an int, a bool or a string.
 func Of(v any) (list []Parameter) {
 	if v == nil {
 		return nil
@@ -43,7 +44,7 @@ func Of(v any) (list []Parameter) {
 	return list
 }
 
-// Find returns the value of the first parameter with a name, or nil.
+// Find returns the value of the first parameter with the given name, or nil.
 func Find(list []Parameter, name string) any {
 	for _, p := range list {
 		if p.Name == name {
@@ -53,7 +54,8 @@ func Find(list []Parameter, name string) any {
 	return nil
 }
 
-// Section returns a pointer to a new struct with the first parameter of each name, or nil if there are none.
+// Section returns a pointer to a new struct with a field for each parameter, or nil for an empty list. If a name is
+// repeated, the first parameter wins.
 func Section(list []Parameter) any {
 	if len(list) == 0 {
 		return nil
@@ -76,8 +78,8 @@ func Section(list []Parameter) any {
 	return section.Interface()
 }
 
-// Fill returns a copy of declared in which each field has the value of the same name and type in overrides, if
-// there is one. Both are arguments of [Of].
+// Fill returns a copy of the struct declared, in which each field is replaced by the field of overrides with the same
+// yaml name and type, if there is one. Both arguments must be valid for [Of].
 func Fill(declared, overrides any) any {
 	if declared == nil {
 		return nil

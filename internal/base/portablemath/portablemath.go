@@ -4,15 +4,14 @@ package portablemath
 
 import "math"
 
-// ln 2 in two parts: the first ends in zeros, so its product with an exponent is
-// exact.
+// ln 2 is split into two parts. The low bits of ln2High are zero, so its product with an exponent is exact.
 const (
 	ln2High = 0x1.62e42feep-1
 	ln2Low  = 0x1.a39ef35793c76p-33
 )
 
-// Ln returns the natural logarithm of a finite x > 0, to about 1 unit in the last place. With x =
-// m·2^k, m near 1, and f = (m−1)/(m+1):
+// Ln returns the natural logarithm of a finite x > 0, with an error of about 1 unit in the last place. It uses this
+// series, where x = m·2^k, m is near 1, and f = (m−1)/(m+1):
 //
 //	ln x = k·ln 2 + 2·(f + f³/3 + f⁵/5 + …)
 //
@@ -34,8 +33,8 @@ func Ln(x float64) float64 {
 	return float64(float64(k)*ln2High) + (lnMantissa + float64(float64(k)*ln2Low))
 }
 
-// Exp returns e^x for a finite x or −Inf, to about 1 unit in the last place. With x = k·ln 2 + r, |r|
-// ≤ ln 2 / 2:
+// Exp returns e^x for a finite x or −Inf, with an error of about 1 unit in the last place. It uses the following
+// series, with x = k·ln 2 + r and |r| ≤ ln 2 / 2:
 //
 //	e^x = 2^k · (1 + r/1·(1 + r/2·(1 + r/3·(…))))
 //

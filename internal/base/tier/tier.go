@@ -4,12 +4,12 @@
 // keep arrays that a [Tier] indexes.
 package tier
 
-// Tier is a level of the KV cache. Nearer tiers come first, as their columns do.
+// Tier is a level of the KV cache. Nearer tiers come first, as in the columns of the outputs.
 type Tier uint8
 
 const (
 	Device Tier = iota // the rank's own pool, from which nothing is loaded
-	Host               // its host memory
+	Host               // the rank's host memory
 	Store              // a store that instances share
 	Remote             // another instance
 	Count

@@ -1,7 +1,7 @@
 package tunable
 
-// dynamoEngineArguments holds the keys for those engine arguments of NVIDIA Dynamo's replay (MockEngineArgs) that have
-// another name or another section here.
+// dynamoEngineArguments maps engine arguments of NVIDIA Dynamo's replay (MockEngineArgs) to Reprise's keys, where the
+// name or the section differs.
 var dynamoEngineArguments = map[string]string{
 	"engine_type":           Engine,
 	"speedup_ratio":         "latency.speedup",
@@ -15,5 +15,5 @@ var dynamoEngineArguments = map[string]string{
 	"aic_tp_size":           TensorParallel,
 }
 
-// ForDynamoArgument names what takes the place of an engine argument of Dynamo's replay, or returns "".
+// ForDynamoArgument returns the key to use in place of an engine argument of Dynamo's replay, or "".
 func ForDynamoArgument(name string) string { return dynamoEngineArguments[name] }

@@ -6,7 +6,7 @@ import "slices"
 type Lever struct {
 	Name      string // as in --also
 	Key       string // the key that it sets; levers with the same key exclude each other
-	Title     string // its name for people
+	Title     string // its display name
 	Condition string // what must hold for the saving to be real
 }
 
@@ -32,7 +32,8 @@ func LeverNames() (names []string) {
 	return names
 }
 
-// LeverNamed returns a lever. One that only a later version knows has no key.
+// LeverNamed returns the lever with the given name. An unknown name, which a later version of Reprise may have written,
+// gives a lever without a key.
 func LeverNamed(name string) Lever {
 	i := slices.IndexFunc(levers, func(l Lever) bool { return l.Name == name })
 	if i < 0 {

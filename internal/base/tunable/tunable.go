@@ -1,5 +1,5 @@
-// Package tunable lists the settings that people vary: their keys, flags and names, the
-// keys that a pool has for them, and the levers.
+// Package tunable lists the settings that users vary: their keys, flags and display names, their per-pool keys, and the
+// optional ways to save GPUs (see [Lever]).
 //
 // It holds only text, so that commands, searches and reports can all import it.
 package tunable
@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// The keys that apply to all pools. [PoolKey] gives those of one pool.
+// The keys that apply to all pools. [PoolKey] converts them to the keys of a single pool.
 const (
 	GPU                  = "latency.gpu"
 	Model                = "latency.model_name"
@@ -37,13 +37,13 @@ const (
 	Seed                 = "seed"
 )
 
-// Setting says what people call a key. Any name may be "".
+// Setting holds the flag and the display names of a key. Any of these may be "".
 type Setting struct {
 	Key    string
 	Flag   string // without its dashes
 	Short  string // as the header of a column
 	Topic  string
-	Phrase string // in which the value takes the place of the asterisk
+	Phrase string // a template in which the value replaces the asterisk
 }
 
 var settings = []Setting{
@@ -78,7 +78,8 @@ var settings = []Setting{
 	{"reprise", "", "", "the version of Reprise", ""},
 }
 
-// Lookup returns the names of a key for all pools, or of the rest that [Split] returns. Most keys have none.
+// Lookup returns the flag and display names of a key; most keys have none. It takes a key that applies to all pools,
+// with or without the prefix "cluster.", which [Split] removes.
 func Lookup(key string) Setting {
 	i := slices.IndexFunc(settings, func(s Setting) bool {
 		return s.Key == key || s.Key == "cluster."+key
@@ -97,8 +98,8 @@ func Split(key string) (bucket, role, rest string) {
 	return m[1], m[2], m[3]
 }
 
-// PoolKey returns the key that overrides a key for all pools in the pool of one section, such as cluster.prefill. The
-// only pool of a cluster has the section "cluster", and no keys of its own.
+// PoolKey converts a key that applies to all pools into its override in one pool's section, such as cluster.prefill. A
+// cluster with a single pool has the section "cluster", for which the key is unchanged.
 func PoolKey(section, key string) string {
 	if section == "cluster" {
 		return key

@@ -1,6 +1,6 @@
-// Package atomicfile writes files so that an earlier version stays whole until the new one is.
+// Package atomicfile writes files so that the earlier version stays intact until the new one is complete.
 //
-// [WriteFile] does that for one file, and a [Set] for a file and those that accompany it.
+// [WriteFile] writes a single file, and a [Set] writes a main file with its companion files.
 package atomicfile
 
 import (
@@ -31,7 +31,7 @@ func WriteJSON(path string, v any) error {
 	return WriteFile(path, append(text, '\n'))
 }
 
-// Bytes returns the function that writes data.
+// Bytes returns a content function for [Write] that writes data.
 func Bytes(data []byte) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := w.Write(data)
@@ -79,15 +79,16 @@ func errorWithPath(path string, err error) error {
 	return err
 }
 
-// Set is a file and its companions, whose names start with its name. They are written in a hidden
-// folder beside their final place.
+// Set is a main file and its companions, whose names are the main file's name plus a suffix. They are written in a
+// hidden folder beside their final place.
 type Set struct {
 	path, dir string
 	mu        sync.Mutex // keeps Discard from interrupting Publish
 	discarded bool
 }
 
-// New starts the set of the file at path. It removes what a killed process has left of one.
+// New starts a set whose main file is to be published at path. It removes any hidden folder that a killed process left
+// for that path.
 func New(path string) (*Set, error) {
 	s := &Set{
 		path: path,
@@ -114,14 +115,16 @@ func (s *Set) Discard() error {
 	return os.RemoveAll(s.dir)
 }
 
-// Explain returns err with the final paths in its message.
+// Explain rewrites err to name the files' final paths instead of their paths in the hidden folder.
 func (s *Set) Explain(err error) error {
 	if err == nil {
 		return nil
 	}
 
 	text := strings.ReplaceAll(err.Error(), s.Path(), s.path)
-	if cause, ok := errors.AsType[*fs.PathError](err); ok { // a front end rewords the cause where the text quotes it
+
+	// Update the cause too: a front end rewords it by finding the cause's text within the message.
+	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		cause.Path = strings.ReplaceAll(cause.Path, s.Path(), s.path)
 	}
 	return rewordedError{err, text}
@@ -135,7 +138,8 @@ type rewordedError struct {
 func (e rewordedError) Error() string { return e.text }
 func (e rewordedError) Unwrap() error { return e.error }
 
-// UnfinishedLabel returns the label of the nth result, from 1, that was not allowed to replace another.
+// UnfinishedLabel returns the label in the name of a result that was not allowed to replace an existing file. n numbers
+// such results, from 1.
 func UnfinishedLabel(n int) string {
 	if n == 1 {
 		return "unfinished"
@@ -159,7 +163,8 @@ func HintAtUnfinished(path string, err error) error {
 	return usererr.Of(err).Remedy("Look in %s, where a command that was to replace it left its result.", latest)
 }
 
-// unfinishedPaths returns the first free path beside a file, and the taken one before it, or "".
+// unfinishedPaths tries the paths with an [UnfinishedLabel] in order. free is the first that does not exist, and latest
+// is the one before it, or "".
 func unfinishedPaths(path string) (latest, free string) {
 	stem := strings.TrimSuffix(strings.TrimSuffix(path, ".zst"), ".gz")
 	stem = strings.TrimSuffix(stem, filepath.Ext(stem))

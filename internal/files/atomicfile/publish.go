@@ -10,11 +10,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Publish moves the main file to path, with its companions. These have the given suffixes; those of an earlier file
-// are removed if the set lacks them.
+// Publish moves the main file to path, and each companion to path plus its suffix. It removes the companions of an
+// earlier file even if the set has no replacement for them.
 //
-// Several files cannot be renamed at once. But wherever the process is killed, a main file has all of its own
-// companions and no others. While an earlier file is gone from path, the new set is complete at its [UnfinishedPath].
+// Several files cannot be renamed at once. But whenever the process is killed, a main file has all of its own
+// companions and no others. Between the removal of an earlier main file and the arrival of the new one, a complete copy
+// of the new set exists at the [UnfinishedPath].
 func (s *Set) Publish(path string, suffixes ...string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,7 +45,6 @@ func (s *Set) Publish(path string, suffixes ...string) error {
 // fileStep changes at most one name outside the set's hidden folder, atomically.
 type fileStep func() error
 
-// publishSteps lists the steps of [Set.Publish].
 func (s *Set) publishSteps(path, sparePath string, suffixes []string) []fileStep {
 	// The main file comes last, because it marks a complete set.
 	newFiles := append(existingSuffixes(s.Path(), suffixes), "")
@@ -70,7 +70,7 @@ func (s *Set) publishSteps(path, sparePath string, suffixes []string) []fileStep
 	)
 }
 
-// transferSteps applies transfer to the file with each suffix, in order.
+// transferSteps returns one step for each suffix, in order.
 func transferSteps(transfer func(from, to string) error, from, to string, suffixes []string) (steps []fileStep) {
 	for _, suffix := range suffixes {
 		steps = append(steps, func() error { return transfer(from+suffix, to+suffix) })
@@ -78,7 +78,7 @@ func transferSteps(transfer func(from, to string) error, from, to string, suffix
 	return steps
 }
 
-// removalSteps removes a main file and then its companions, as far as they exist.
+// removalSteps returns steps that remove a main file and then its companions, skipping missing files.
 func removalSteps(path string, suffixes []string) (steps []fileStep) {
 	for _, suffix := range append([]string{""}, suffixes...) {
 		steps = append(steps, func() error {

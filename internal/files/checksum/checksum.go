@@ -22,7 +22,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Writer adds the checksum to the lines of a file.
 type Writer struct {
-	Rows     int // as the first line states; 0: the file gets no checksum
+	Rows     int // the number of rows that the first line states; if 0, no checksum is added
 	numLines int
 	crc      uint32
 }
@@ -45,12 +45,14 @@ func (w *Writer) Line(line []byte) []byte {
 	return fmt.Appendf(unclosed, "%s%08x\"}\n", checksumPrefix, crc32.Update(w.crc, castagnoli, unclosed))
 }
 
-// Verifier verifies the lines of a file.
+// Verifier checks the lines of a file against its row count and checksum.
 type Verifier struct {
-	Rows                         int // as the first line states; 0 if it does not
-	numLines                     int
-	crc                          uint32
-	hasChecksum, checksumMatches bool // a line has a checksum; the latest line has the right one
+	Rows     int // the number of rows that the first line states, or 0
+	numLines int
+	crc      uint32
+
+	// hasChecksum is set once any line has had a checksum. checksumMatches applies to the latest line.
+	hasChecksum, checksumMatches bool
 }
 
 // Add takes the next line, without its end.
@@ -67,8 +69,8 @@ func (v *Verifier) Add(line []byte) {
 // Cut reports whether rows are missing.
 func (v *Verifier) Cut() bool { return v.numLines-1 < v.Rows }
 
-// Problem says how the file differs from what was written, or returns "". A file without a checksum has
-// no problem.
+// Problem says how the file differs from what was written, or returns "". A file with neither a row count nor a
+// checksum is accepted.
 func (v *Verifier) Problem() string {
 	switch rows := v.numLines - 1; {
 	case v.checksumMatches || (v.Rows == 0 && !v.hasChecksum):

@@ -22,8 +22,8 @@ func (confinedError) Error() string { return "an uploaded file cannot name anoth
 
 func (confinedError) Is(target error) bool { return target == fs.ErrNotExist }
 
-// CheckAllowed returns an error for a path or a URL that a confined process may not read. It does not touch the file. This
-// package's functions call it, and so must a reader that opens an input by other means.
+// CheckAllowed returns an error for a path or a URL that a confined process may not read. It does not touch the file.
+// [Open], [Stat] and the like call it, and so must a reader that opens an input by other means.
 func CheckAllowed(path string) error {
 	list, confined := os.LookupEnv(allowedPathsEnv)
 	if !confined {

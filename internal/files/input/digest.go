@@ -28,13 +28,14 @@ func Digest(path string) (string, error) {
 	return hashContent(func(w io.Writer) error { return copyFile(w, Open, path) })
 }
 
-// DigestOnDisk returns the digest of a file that is no input, and so is neither cached nor watched.
+// DigestOnDisk returns the digest of a file's current content, bypassing [Freeze] and [Confine]. It is for files that
+// are not inputs.
 func DigestOnDisk(path string) (string, error) {
 	return hashContent(func(w io.Writer) error { return copyFile(w, os.Open, path) })
 }
 
 func hashContent(content func(io.Writer) error) (string, error) {
-	hasher := xxh3.New() // fast enough for the program itself
+	hasher := xxh3.New() // fast enough to hash Reprise's own executable
 	err := content(hasher)
 	digest := hasher.Sum128().Bytes()
 	return hex.EncodeToString(digest[:]), err
@@ -50,7 +51,8 @@ func writeFolderDigests(w io.Writer, dir string) error {
 		path := filepath.Join(dir, e.Name())
 		ignored := e.Name()[0] == '.' ||
 			slices.Contains(weightExtensions, strings.ToLower(filepath.Ext(path)))
-		if info, err := Stat(path); ignored || err != nil || !info.Mode().IsRegular() { // a model's folder may hold links
+		// Use Stat and not the entry's type, because a model's folder may hold symbolic links.
+		if info, err := Stat(path); ignored || err != nil || !info.Mode().IsRegular() {
 			continue
 		}
 

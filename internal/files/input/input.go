@@ -23,16 +23,16 @@ const maxCachedBytes = 256 << 20
 
 // snapshot holds what has been seen of the file system.
 type snapshot struct {
-	infos, contents, listings, stamps sync.Map // functions that return each, by path
+	infos, contents, listings, stamps sync.Map // each maps a path to a function that memoizes the result; see readOnce
 }
 
 var frozen struct {
 	sync.RWMutex
-	*snapshot // nil unless there are holders
+	*snapshot // nil while holders is 0
 	holders   int
 }
 
-// Freeze keeps every file as it is first seen, until thaw is called. Calls that overlap share their files.
+// Freeze keeps every file as it is first seen, until thaw is called. Overlapping calls share one snapshot.
 func Freeze() (thaw func()) {
 	frozen.Lock()
 	defer frozen.Unlock()
@@ -62,14 +62,11 @@ func readOnce[T any](cache *sync.Map, path string, read func(string) (T, error))
 	if path == "" { // filepath.Clean would turn it into "."
 		return read(path)
 	}
-	result, _ := cache.LoadOrStore(
-		filepath.Clean(path),
-		sync.OnceValues(func() (T, error) { return read(path) }),
-	)
+	result, _ := cache.LoadOrStore(filepath.Clean(path), sync.OnceValues(func() (T, error) { return read(path) }))
 	return result.(func() (T, error))()
 }
 
-// Stat is [os.Stat].
+// Stat is like [os.Stat], but respects [Freeze] and [Confine].
 func Stat(path string) (fs.FileInfo, error) {
 	if err := CheckAllowed(path); err != nil {
 		return nil, err
@@ -80,7 +77,7 @@ func Stat(path string) (fs.FileInfo, error) {
 	return os.Stat(path)
 }
 
-// ReadDir is [os.ReadDir]. The caller must not modify the list.
+// ReadDir is like [os.ReadDir], but respects [Freeze] and [Confine]. The caller must not modify the list.
 func ReadDir(path string) ([]fs.DirEntry, error) {
 	if err := CheckAllowed(path); err != nil {
 		return nil, err
@@ -91,7 +88,7 @@ func ReadDir(path string) ([]fs.DirEntry, error) {
 	return os.ReadDir(path)
 }
 
-// Open is [os.Open].
+// Open is like [os.Open], but respects [Freeze] and [Confine].
 func Open(path string) (io.ReadCloser, error) {
 	if err := CheckAllowed(path); err != nil {
 		return nil, err
@@ -129,7 +126,7 @@ func readLimited(path string) ([]byte, error) {
 	return content, err
 }
 
-// ReadFile is [os.ReadFile].
+// ReadFile is like [os.ReadFile], but respects [Freeze] and [Confine].
 func ReadFile(path string) ([]byte, error) {
 	f, err := Open(path)
 	if err != nil {

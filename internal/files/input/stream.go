@@ -31,7 +31,8 @@ func Stream(path string) (io.ReadCloser, error) {
 	return os.Open(path)
 }
 
-// Peek returns the first MiB of a file, or as much as can be read. Only [Stream] gives that part of a pipe again.
+// Peek returns the first MiB of a file, or as much as can be read. A pipe must afterwards be opened with [Stream],
+// which replays the consumed bytes.
 func Peek(path string) []byte {
 	f, err := Stream(path)
 	if err != nil {

@@ -22,7 +22,7 @@ func StampOf(path string) Stamp {
 	return Stamp{path, info}
 }
 
-// Changed reports whether the file has been written, replaced, created or removed since.
+// Changed reports whether the file has been written, replaced, created or removed since the stamp was taken.
 func (s Stamp) Changed() bool {
 	before := s.info
 	now := StampOf(s.Path).info
@@ -38,14 +38,12 @@ func (s Stamp) Changed() bool {
 // without [Freeze].
 func (s Stamp) Watch() {
 	if snapshot := currentSnapshot(); snapshot != nil {
-		_, _ = readOnce(&snapshot.stamps, s.Path, func(string) (Stamp, error) {
-			return s, nil
-		})
+		_, _ = readOnce(&snapshot.stamps, s.Path, func(string) (Stamp, error) { return s, nil })
 	}
 }
 
-// Watch is for a file that is too large to cache, or that another program reads. It must be called before
-// the file is first read.
+// Watch makes [CheckUnchanged] report later changes to a file. It is for a file that is too large to cache, or that
+// another program reads, and must be called before the file is first read.
 func Watch(path string) { StampOf(path).Watch() }
 
 // CheckUnchanged returns a [*ChangedError] if a watched file has changed. Otherwise all that was read since

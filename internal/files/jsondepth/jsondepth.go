@@ -27,8 +27,8 @@ func OK(text []byte) bool {
 	return depth <= Max
 }
 
-// ClosingQuote returns where the string that opens at a position ends, or the length of text. Prompts
-// are mostly strings, so it searches instead of reading each byte.
+// ClosingQuote returns the index of the quote that closes the string opened at pos, or len(text) if there is none.
+// Prompts are mostly strings, so it searches for quotes instead of examining each byte.
 func ClosingQuote(text []byte, pos int) int {
 	for {
 		n := bytes.IndexByte(text[pos+1:], '"')

@@ -30,14 +30,14 @@ func UnmarshalFile(file string, text []byte, into any) error {
 	return usererr.Of(err).At(location)
 }
 
-// UnmarshalText is [Unmarshal] with an error in the words of [Explain].
+// UnmarshalText is like [Unmarshal], but passes the error through [Explain].
 func UnmarshalText(text []byte, into any) error {
 	err := Unmarshal(text, into)
 	if !errors.As(err, new(*json.SyntaxError)) {
 		return Explain(err)
 	}
 
-	// Only a decoder tells a text that is cut off from one that is wrong.
+	// Unlike json.Unmarshal, a Decoder distinguishes truncated JSON from malformed JSON.
 	decoderErr := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))
 	return usererr.Of(Explain(cmp.Or(decoderErr, err))).Wrap(err)
 }

@@ -1,8 +1,8 @@
 // Package jsonfield explains the errors of decoding JSON.
 //
-// It names the field of a value that has the wrong type in one form under every version of Go.
-// In [json.UnmarshalTypeError], Go 1.26 includes the names of embedded structs. Go 1.27 includes the
-// indexes of arrays, and names no field if the error comes from an UnmarshalJSON method.
+// For a value of the wrong type, it names the field in the same way under every version of Go. In
+// [json.UnmarshalTypeError], Go 1.26 includes the names of embedded structs. Go 1.27 includes the indexes of arrays,
+// and names no field if the error comes from an UnmarshalJSON method.
 package jsonfield
 
 import (
@@ -19,8 +19,8 @@ func Unmarshal(text []byte, into any) error {
 	return WithFieldPath(json.Unmarshal(text, into), text, into)
 }
 
-// WithFieldPath returns the error of decoding text into a value. The field of a type error is then the keys that
-// lead to the wrong value, joined by dots.
+// WithFieldPath takes and returns the error of json.Unmarshal(text, into). In a type error, it sets Field to the keys
+// that lead to the wrong value, joined by dots.
 func WithFieldPath(err error, text []byte, into any) error {
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		root := jsonPosition{rootType: reflect.TypeOf(into).Elem(), typeErr: typeErr}
@@ -29,7 +29,8 @@ func WithFieldPath(err error, text []byte, into any) error {
 	return err
 }
 
-// jsonPosition is a position in a document that holds nothing else. before and after are the text around it.
+// jsonPosition is a position in a JSON document, at which a value can be decoded in isolation: before+value+after is a
+// document with just that value and the arrays and objects that enclose it.
 type jsonPosition struct {
 	rootType      reflect.Type
 	typeErr       *json.UnmarshalTypeError
@@ -38,10 +39,7 @@ type jsonPosition struct {
 
 // typeErrorFor returns the type error that a value causes here, or nil.
 func (p jsonPosition) typeErrorFor(value string) *json.UnmarshalTypeError {
-	err := json.Unmarshal(
-		[]byte(p.before+value+p.after),
-		reflect.New(p.rootType).Interface(),
-	)
+	err := json.Unmarshal([]byte(p.before+value+p.after), reflect.New(p.rootType).Interface())
 	typeErr, _ := errors.AsType[*json.UnmarshalTypeError](err)
 	return typeErr
 }

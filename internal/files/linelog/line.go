@@ -48,19 +48,16 @@ func (d Damage) String() string {
 		return ""
 	}
 
-	list := strings.ReplaceAll(
-		strings.Trim(fmt.Sprint(d.Lines[:min(maxListed, len(d.Lines))]), "[]"),
-		" ",
-		", ",
-	)
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(d.Lines[:min(maxListed, len(d.Lines))]), "[]"), " ", ", ")
 	if len(d.Lines) > maxListed {
 		list += ", …"
 	}
 	return fmt.Sprintf("the journal has %s: line %s", human.Plural(len(d.Lines), "damaged line"), list)
 }
 
-// Read calls accept for every intact object, and for every other line with verified set to false. accept reports
-// whether it could use the text, which is valid only during the call.
+// Read calls accept, with verified set to true, for each object with a valid checksum. A non-empty line without such an
+// object is passed whole, with verified set to false. accept returns whether it could use the text, which is valid only
+// during the call.
 func Read(r io.Reader, accept func(object []byte, verified bool) bool) (d Damage, err error) {
 	return Scan(r, func(object []byte, _ int64, verified bool) bool { return accept(object, verified) })
 }
@@ -127,8 +124,7 @@ func intactObjects(line []byte) (objects [][]byte) {
 
 		// The 16 hex digits hold the length of the object's body, and then its checksum.
 		sizeAndCRC, err := strconv.ParseUint(string(line[bodyEnd+len(crcPrefix):][:16]), 16, 64)
-		if size := sizeAndCRC >> 32; err == nil &&
-			size <= uint64(bodyEnd) &&
+		if size := sizeAndCRC >> 32; err == nil && size <= uint64(bodyEnd) &&
 			Checksum(line[bodyEnd-int(size):bodyEnd]) == uint32(sizeAndCRC) {
 			end -= int(size)
 			objects = append(objects, line[end:bodyEnd+Overhead])

@@ -18,8 +18,5 @@ func InUse(path string) bool {
 		return false
 	}
 	defer f.Close()
-	return errors.Is(
-		syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB),
-		syscall.EWOULDBLOCK,
-	)
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }

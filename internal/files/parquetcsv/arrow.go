@@ -44,8 +44,9 @@ const (
 	durationID    = 18
 )
 
-// durationUnits returns the units of a file's durations, by column. Parquet has no such type, so Arrow
-// and pandas write plain numbers, and the unit only in their own schema. A damaged one has no units.
+// durationUnits returns the units of a file's duration columns, by name. Parquet has no duration type, so Arrow and
+// pandas write plain numbers, and store the unit only in the embedded Arrow schema. If that schema is damaged, the
+// result has the units found before the damage.
 func durationUnits(f *parquet.File) (units map[string]string) {
 	defer func() { _ = recover() }()
 

@@ -67,9 +67,7 @@ func columnsOf(record *parquet.Column, prefix string) (columns []*columnReader) 
 func isMapEntry(group *parquet.Column) bool {
 	pair := group.Columns()
 	return len(pair) == 2 && pair[0].Name() == "key" && pair[1].Name() == "value" &&
-		!slices.ContainsFunc(pair, func(c *parquet.Column) bool {
-			return !c.Leaf() || c.Repeated()
-		})
+		!slices.ContainsFunc(pair, func(c *parquet.Column) bool { return !c.Leaf() || c.Repeated() })
 }
 
 // loadValues makes the next values available. It returns io.EOF after the last one.

@@ -20,7 +20,7 @@ import (
 // Is reports whether head starts a Parquet file.
 func Is(head []byte) bool { return bytes.HasPrefix(head, []byte("PAR1")) }
 
-// chunkBytes is the amount of text that is prepared at a time, in bytes.
+// chunkBytes is the amount of CSV text that is prepared at a time.
 const chunkBytes = 1 << 15
 
 type csvReader struct {
@@ -70,7 +70,8 @@ func briefCause(err error) error {
 	return err
 }
 
-// recoverAndExplain names the format in an error. The library panics on some damaged files.
+// recoverAndExplain, when deferred, turns a panic or an error other than io.EOF into a message for the user. The
+// library panics on some damaged files.
 func recoverAndExplain(err *error) {
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("%v", cause)

@@ -101,10 +101,7 @@ func appendPlain(text []byte, v *parquet.Value) []byte {
 		return strconv.AppendBool(text, v.Boolean())
 	case parquet.Int96: // the timestamps of Spark and Impala: nanoseconds of a Julian day
 		i := v.Int96()
-		return time.Unix(
-			(int64(i[2])-julian1970)*86400,
-			int64(i[1])<<32|int64(i[0]),
-		).
+		return time.Unix((int64(i[2])-julian1970)*86400, int64(i[1])<<32|int64(i[0])).
 			UTC().AppendFormat(text, time.RFC3339Nano)
 	case parquet.ByteArray:
 		if utf8.Valid(v.ByteArray()) {
@@ -114,7 +111,7 @@ func appendPlain(text []byte, v *parquet.Value) []byte {
 	return hex.AppendEncode(append(text, "0x"...), v.ByteArray()) // the prefix keeps it from reading as a number
 }
 
-// appendFloat leaves the cell of NaN empty, since data frames use it for a missing value.
+// appendFloat appends nothing for NaN, which data frames use for a missing value.
 func appendFloat(text []byte, f float64, bits int) []byte {
 	switch {
 	case math.IsNaN(f):
@@ -133,10 +130,10 @@ func appendText(text, cell []byte) []byte {
 		isLetter := (c|0x20)-'a' < 26 // the bit makes it lower case, and a byte below 'a' wraps around
 		plain = plain && (isLetter || c-'0' < 10 || c == '_' || c == '-' || c == '.')
 	}
-
 	if plain {
 		return append(text, cell...)
 	}
+
 	text = append(text, '"')
 	for _, c := range cell {
 		if c == '"' {

@@ -51,8 +51,9 @@ func Key(name string) string {
 // notAName matches an assignment, a flag, a field with its value, or a URL.
 var notAName = regexp.MustCompile(`=|(^|[\s"'\[])--?[A-Za-z]|:(\s+\S|["'/])`)
 
-// QuotableNames returns the cells of a header that a message may quote. A line of a script or a log may pass for a header and
-// hold a secret, so they end at the first cell that is no name: the next may be the rest of its value.
+// QuotableNames returns the cells of a header that a message may quote. A line of a script or a log may be mistaken for
+// a header and contain a secret. The list therefore stops before the first cell that does not look like a name, since
+// the secret may continue in later cells.
 func QuotableNames(names []string) []string {
 	if i := slices.IndexFunc(names, notAName.MatchString); i >= 0 {
 		return append(names[:i:i], "…")
@@ -60,9 +61,9 @@ func QuotableNames(names []string) []string {
 	return names
 }
 
-// FindHeader finds the header in the start of a table, below any titles, comments
-// and Excel's "sep=" line. It takes the first record with the most keys that known
-// accepts; a nil known accepts all. It returns nil if no record has such a key.
+// FindHeader finds the header in the start of a table, below any titles, comments and Excel's "sep=" line. It takes the
+// first record with the most keys that satisfy isKnownKey, and returns nil if no record has such a key. A nil
+// isKnownKey accepts all keys.
 func FindHeader(head []byte, isKnownKey func(key string) bool) *Header {
 	var best *Header
 	bestScore, numRecords := 0, 0
@@ -85,8 +86,7 @@ func FindHeader(head []byte, isKnownKey func(key string) bool) *Header {
 			h := newHeader(record, line, separator)
 			score := h.countNames(isKnownKey)
 			isTie := score > 0 && score == bestScore // in a tie, a header in a comment yields to a later line
-			if score > bestScore ||
-				(isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line) {
+			if score > bestScore || (isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line) {
 				best, bestScore = h, score
 			}
 		}
@@ -112,7 +112,7 @@ func FixedHeader(text []byte, names ...string) *Header {
 			}
 		}
 
-		// A record that starts with a digit is no title, but a row that lacks cells.
+		// A record that starts with a digit is taken for a malformed row, and must not be skipped as a title.
 		if record[0]-'0' <= 9 {
 			break
 		}
@@ -141,10 +141,12 @@ func (h *Header) countNames(isKnownKey func(string) bool) (n int) {
 	return n
 }
 
-// isData reports whether a record is a well-filled row of h with a number in it.
+// isData reports whether a record looks like a data row below h: it has a cell for each column, contains a number, and
+// does not start with a label such as "Date:". Most of h's columns must also have names.
 func (h *Header) isData(record []byte) bool {
 	cells, _ := Split(record, h.Separator, nil)
-	return len(cells) == len(h.Names) && slices.ContainsFunc(cells, looksNumeric) &&
+	return len(cells) == len(h.Names) &&
+		slices.ContainsFunc(cells, looksNumeric) &&
 		2*h.countNames(nil) > len(cells) &&
 		!strings.HasSuffix(cells[0], ":")
 }
@@ -220,7 +222,8 @@ func (h *Header) Cells(record []byte, dst []string) ([]string, *Mismatch) {
 	cells, closed := Split(bytes.TrimPrefix(record, []byte("\ufeff")), h.Separator, dst[:0])
 	numColumns := len(h.Names)
 	switch {
-	case closed && len(cells) == numColumns && cells[0] != "" && cells[0] != h.Names[0] && record[0] != '#': // the usual row
+	// The usual row is tested first.
+	case closed && len(cells) == numColumns && cells[0] != "" && cells[0] != h.Names[0] && record[0] != '#':
 		return cells, nil
 	case closed && (allBlank(cells) || slices.Equal(cells, h.Names)), isComment(record, cells, numColumns):
 		return cells[:0], nil

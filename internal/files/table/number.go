@@ -29,10 +29,7 @@ func looksNumeric(cell string) bool {
 func ambiguousMark(cell string) byte {
 	markIndex := len(cell) - 4
 	hasMark := markIndex >= 1 && markIndex <= 3 && (cell[markIndex] == '.' || cell[markIndex] == ',')
-	if !hasMark ||
-		cell[0] == '0' ||
-		!allDigits(cell[:markIndex]) ||
-		!allDigits(cell[markIndex+1:]) {
+	if !hasMark || cell[0] == '0' || !allDigits(cell[:markIndex]) || !allDigits(cell[markIndex+1:]) {
 		return 0
 	}
 	return cell[markIndex]
@@ -61,13 +58,11 @@ func (h *Header) findDecimal(head []byte) {
 			if !looksNumeric(cell) {
 				continue
 			}
-			unpadded[i] = unpadded[i] ||
-				(!strings.HasSuffix(cell, ".000") && !strings.HasSuffix(cell, ",000"))
+			unpadded[i] = unpadded[i] || (!strings.HasSuffix(cell, ".000") && !strings.HasSuffix(cell, ",000"))
 
 			// A number votes for its last mark, if that mark occurs only once and cannot separate thousands.
 			if markIndex := strings.LastIndexAny(cell, ".,"); markIndex >= 0 &&
-				ambiguousMark(cell) == 0 &&
-				strings.IndexByte(cell, cell[markIndex]) == markIndex {
+				ambiguousMark(cell) == 0 && strings.IndexByte(cell, cell[markIndex]) == markIndex {
 				votes[cell[markIndex]]++
 				hasFractions[i] = true
 			}
@@ -114,8 +109,7 @@ func (h *Header) Plain(cell string) string {
 		if h.Decimal == 0 || h.Decimal == mark {
 			return strings.Replace(cell, ",", ".", 1)
 		}
-	} else if integer, fraction, hasPoint := cutByte(cell, '.'); allDigits(integer) &&
-		(!hasPoint || allDigits(fraction)) {
+	} else if integer, fraction, hasPoint := cutByte(cell, '.'); allDigits(integer) && (!hasPoint || allDigits(fraction)) {
 		return cell
 	}
 
@@ -143,7 +137,8 @@ func (h *Header) Number(cell string) (float64, bool) {
 	return v, err == nil && !math.IsInf(v, 0) && !math.IsNaN(v)
 }
 
-// Whole parses a cell as an integer. It reads 1.000 as 1 only if the whole column is padded.
+// Whole parses a cell as an integer. It reads 1.000 as 1 only if all sampled numbers of the column end in three zero
+// decimals.
 func (h *Header) Whole(cell string, column int) (int64, bool) {
 	if len(cell) < 16 && allDigits(cell) {
 		n := int64(0)
@@ -183,17 +178,18 @@ func IsRounded(cell string) bool {
 // WantDigits is the expectation to report for a cell that [IsRounded].
 const WantDigits = "a number with all its digits"
 
-// RoundedNumber is the error for a cell that [IsRounded], whose column is [usererr.This].
+// RoundedNumber returns the error for a cell that [IsRounded]. The message has the placeholder [usererr.This] for the
+// column's name.
 func RoundedNumber(cell string) *usererr.Error {
-	return usererr.New("%s is %.40q, which a spreadsheet has rounded", usererr.This, cell).
-		Remedy(
-			"Use the original file, or format the column as a number before saving, so that it keeps all its digits.")
+	return usererr.New("%s is %.40q, which a spreadsheet has rounded", usererr.This, cell).Remedy(
+		"Use the original file, or format the column as a number before saving, so that it keeps all its digits.")
 }
 
 // WantUnambiguous is the expectation to report for a cell that is [Header.Ambiguous].
 const WantUnambiguous = "an unambiguous number"
 
-// AmbiguousNumber is the error for a cell that is [Header.Ambiguous], and whose column is [usererr.This].
+// AmbiguousNumber returns the error for a cell that is [Header.Ambiguous]. The message has the placeholder
+// [usererr.This] for the column's name.
 func AmbiguousNumber(cell string) *usererr.Error {
 	return usererr.New("%s is %.40q, whose separator may mark either thousands or decimals", usererr.This, cell).
 		Remedy("Remove the thousands separator, or add a decimal place.")

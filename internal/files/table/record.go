@@ -13,11 +13,8 @@ const separators = ",;\t|"
 // or -1 if the record is incomplete. A quoted cell may hold line breaks (RFC 4180).
 func RecordEnd(text []byte) int {
 	end := bytes.IndexByte(text, '\n')
-
 	// The record ends with its first line if that line has no quotes, or is a comment, whose quotes need not match.
-	if end < 0 ||
-		bytes.IndexByte(text[:end], '"') < 0 ||
-		bytes.HasPrefix(text, []byte("# ")) {
+	if end < 0 || bytes.IndexByte(text[:end], '"') < 0 || bytes.HasPrefix(text, []byte("# ")) {
 		return end
 	}
 
@@ -39,7 +36,7 @@ func RecordEnd(text []byte) int {
 	return -1
 }
 
-// Records yields the records of text that are not blank, each with its first line.
+// Records yields the records of text that are not blank, each with the number of its first line.
 func Records(text []byte) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		for line, rest := 1, text; len(rest) > 0; {

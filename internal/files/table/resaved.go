@@ -80,8 +80,7 @@ func (r *ResavedReader) Next() ([]string, error) {
 			return nil, err
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", r.file, err)
-		case allBlank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "",
-			slices.Equal(cells, r.Names):
+		case allBlank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "", slices.Equal(cells, r.Names):
 		case IsTotal(cells) && len(cells) > 1 && cells[1] == "": // the row of a request has its task in the second cell
 		case len(cells) >= numColumns && allBlank(cells[numColumns:]):
 			line, _ := r.csvReader.FieldPos(numColumns - 1)
@@ -100,12 +99,10 @@ func (r *ResavedReader) NextBytes() ([][]byte, error) {
 	line, _, complete := bytes.Cut(buffered, []byte("\n"))
 	if complete && !r.csvReader.TrimLeadingSpace && bytes.IndexByte(line, '"') < 0 {
 		cells := splitCells(r.cells[:0], bytes.TrimSuffix(line, []byte("\r")), r.Separator)
-		// Every full row that Next skips has an empty second cell or repeats the header.
 		r.cells = cells
-		if len(cells) == len(r.Names) &&
-			len(cells) > 1 &&
-			len(cells[1]) > 0 &&
-			string(cells[0]) != r.Names[0] {
+
+		// Leave to Next the full rows that it might skip, which have an empty second cell or repeat the header.
+		if len(cells) == len(r.Names) && len(cells) > 1 && len(cells[1]) > 0 && string(cells[0]) != r.Names[0] {
 			r.text.Discard(len(line) + 1)
 			r.lastRowWasPlain, r.plainLines = true, r.plainLines+1
 			return cells, nil
@@ -151,7 +148,6 @@ func (r *ResavedReader) LineOf(cell int) int {
 	return r.LastLine + r.plainLines + line
 }
 
-// localizedBools maps localized spreadsheet booleans to "true" and "false".
 var localizedBools = map[string]string{
 	"TRUE": "true", "WAHR": "true", "VRAI": "true", "VERDADERO": "true", "VERO": "true",
 	"WAAR": "true", "PRAWDA": "true", "VERDADEIRO": "true", "ИСТИНА": "true",

@@ -176,7 +176,7 @@ func (r *Row) Text(column string) string {
 	return r.table.rows[r.index][i]
 }
 
-// Word returns a cell, or "" if the column is missing.
+// Word is like Text, but a missing column gives "" without an error.
 func (r *Row) Word(column string) string {
 	if !r.table.Has(column) {
 		return ""
@@ -191,8 +191,7 @@ func (r *Row) Number(column string) float64 {
 	switch {
 	case !ok:
 		r.Fail(column, strconv.Quote(text), "a finite number")
-	case h.Ambiguous(text, r.table.columnIndex(column)) &&
-		(h.Separator == ';') == strings.Contains(text, "."):
+	case h.Ambiguous(text, r.table.columnIndex(column)) && (h.Separator == ';') == strings.Contains(text, "."):
 		r.Refuse(column, AmbiguousNumber(text))
 	case h.Units != nil && isOtherTimeUnit(h.Units[r.table.columnIndex(column)], column):
 		unit := h.Units[r.table.columnIndex(column)]
@@ -206,8 +205,7 @@ func (r *Row) Number(column string) float64 {
 
 // isOtherTimeUnit reports whether unit is a unit of time that the column's name does not state.
 func isOtherTimeUnit(unit, column string) bool {
-	return slices.Contains([]string{"s", "ms", "us", "ns"}, unit) &&
-		!slices.Contains(strings.Split(column, "_"), unit)
+	return slices.Contains([]string{"s", "ms", "us", "ns"}, unit) && !slices.Contains(strings.Split(column, "_"), unit)
 }
 
 // Optional is like Number, but returns 0 for an empty cell or a missing column.
@@ -249,7 +247,7 @@ func (r *Row) Flag(column string) bool {
 	return false
 }
 
-// Fail records an invalid value: "COLUMN must be VALID, but is ACTUAL". The caller quotes text.
+// Fail records an invalid value: "COLUMN must be VALID, but is ACTUAL". It adds no quotes around the actual value.
 func (r *Row) Fail(column, actual, valid string) {
 	if actual == "" || actual == `""` {
 		actual = "empty"
@@ -257,7 +255,8 @@ func (r *Row) Fail(column, actual, valid string) {
 	r.Refuse(column, usererr.Invalid(column, usererr.Words("%s", actual), valid))
 }
 
-// Refuse records an error of any kind, once per cell or missing column. [usererr.This] stands for the column.
+// Refuse records an error for a cell, unless the previous error was for the same cell or the column was reported as
+// missing. The column's name replaces [usererr.This] in the message.
 func (r *Row) Refuse(column string, message *usererr.Error) {
 	cell := cellRef{r.index, column}
 	if r.table.lastBadCell == cell || r.table.reportedMissing[column] {
@@ -266,8 +265,7 @@ func (r *Row) Refuse(column string, message *usererr.Error) {
 
 	r.table.lastBadCell = cell
 	if len(r.table.errs) < maxErrors {
-		r.table.errs = append(r.table.errs,
-			message.ForSetting(column).At(fileLine(r.table.file, r.Line())))
+		r.table.errs = append(r.table.errs, message.ForSetting(column).At(fileLine(r.table.file, r.Line())))
 	}
 }
 
@@ -276,5 +274,4 @@ func MissingColumn(column string) *usererr.Error {
 	return usererr.New("the column %s is missing", column)
 }
 
-// fileLine returns FILE:LINE.
 func fileLine(file string, line int) string { return file + ":" + strconv.Itoa(line) }

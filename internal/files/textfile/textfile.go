@@ -125,7 +125,7 @@ func ToUTF8(text []byte) []byte {
 	decoded := make([]byte, 0, len(text)+8)
 	for _, b := range text {
 		r := charmap.Windows1252.DecodeByte(b)
-		if r == utf8.RuneError { // keep different names different
+		if r == utf8.RuneError { // keep undefined bytes distinct, so that names do not collide
 			r = rune(b)
 		}
 		decoded = utf8.AppendRune(decoded, r)
@@ -133,8 +133,8 @@ func ToUTF8(text []byte) []byte {
 	return decoded
 }
 
-// RepairJSON replaces comments, trailing commas and fractions of zeros with spaces, so that
-// 12.0 is a whole number. Offsets stay the same.
+// RepairJSON replaces comments, trailing commas and all-zero decimals with spaces. The last lets 12.0 decode as an
+// integer. Offsets stay the same.
 func RepairJSON(text []byte) []byte {
 	text = pretty.Spec(text)
 	for i, inString := 0, false; i < len(text); i++ {

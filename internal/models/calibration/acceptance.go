@@ -2,9 +2,9 @@ package calibration
 
 import "slices"
 
-// The probability that a draft of MTP is accepted after the earlier ones. These are the medians of InferenceX's
-// and GPUStack's runs of DeepSeek-R1: 10 with one draft, and 31 with two or three, whose mean acceptance
-// lengths are spread evenly over the drafts.
+// The probability that an MTP draft token is accepted, given that the earlier ones were. These are the medians of
+// InferenceX's and GPUStack's runs of DeepSeek-R1: 10 runs with one draft token, and 31 with two or three. For the
+// latter, the mean acceptance length is converted to one rate for all draft positions.
 const (
 	singleDraftRate   = 0.81
 	multiDraftRate    = 0.71
@@ -15,8 +15,8 @@ const (
 // enough not to rank them above a trained drafter.
 const ngramDraftRate = 0.3
 
-// Acceptance returns the default rates of a method of speculation, one for each draft, and whether
-// measurements support them. Trained drafters without measurements get the rates of MTP.
+// Acceptance returns the default acceptance rates of a speculative decoding method, one for each draft token, and
+// whether measurements support them. Trained drafters without measurements get the rates of MTP.
 func Acceptance(method string, numDrafts int) (rates []float64, measured bool) {
 	rate := multiDraftRate
 	switch {

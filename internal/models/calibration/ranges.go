@@ -45,13 +45,7 @@ func (d Deployment) Class() Class {
 func Classes() (list []Class) {
 	for _, vendor := range []string{NVIDIA, AMD} {
 		for _, kind := range []string{Dense, MoE} {
-			for _, layout := range []string{
-				Tensor,
-				AttentionDP,
-				Pipeline,
-				Disaggregated.String(),
-				Speculative.String(),
-			} {
+			for _, layout := range []string{Tensor, AttentionDP, Pipeline, Disaggregated.String(), Speculative.String()} {
 				list = append(list, Class{vendor, kind, layout, false}, Class{vendor, kind, layout, true})
 			}
 		}
@@ -80,26 +74,22 @@ func (c Class) String() string {
 	return text
 }
 
-// Range is the spread of measured / predicted that holds 8 of 10 values of a publisher whom the fit
-// has not seen.
+// Range is the interval of the ratio measured / predicted that contains 8 of 10 values from a benchmark publisher that
+// was left out of the fit.
 type Range struct {
+	// Figure is the metric, such as TPOT.
 	Figure string
 	Class
 	Low, High  float64
 	Publishers int
-	Like       string // the runs that it rests on
+	Like       string // describes the runs on which the range is based
 }
 
 //go:embed ranges.csv
 var rangeRows []byte
 
 var builtinRanges = table.Embedded("ranges.csv", rangeRows, readRows(func(r *table.Row) Range {
-	class := Class{
-		r.Text("vendor"),
-		r.Text("kind"),
-		r.Text("layout"),
-		r.Text("long") == "true",
-	}
+	class := Class{r.Text("vendor"), r.Text("kind"), r.Text("layout"), r.Text("long") == "true"}
 	return Range{r.Text("figure"), class, r.Number("low"), r.Number("high"), r.Int("publishers"), r.Text("like")}
 }))
 
@@ -109,11 +99,11 @@ var Outside = Class{Layout: "outside"}
 // The range of an unmeasured deployment is wider by these factors at each end. They are estimates.
 const (
 	unmeasuredMargin = 1.1
-	newVendorMargin  = 1.5 // its GPUs borrow all their kernel laws from another vendor's
+	newVendorMargin  = 1.5 // an unmeasured vendor's GPUs use the kernel models of another vendor
 )
 
-// Range returns the range of TPOT or TTFT. That of a deployment that is [Deployment.Unmeasured] or
-// [Deployment.IsThinlyMeasured] spans those of its class and of [Outside], and a margin.
+// Range returns the range of TPOT or TTFT for d's class. If d is [Deployment.Unmeasured] or
+// [Deployment.IsThinlyMeasured], the range is extended to include the range of [Outside], and then widened by a margin.
 func (d Deployment) Range(metric string) Range {
 	class, margin := d.Class(), unmeasuredMargin
 	if class.Vendor == "" {
@@ -147,9 +137,9 @@ func rangeOf(metric string, class Class) Range {
 	return ranges[slices.IndexFunc(ranges, func(r Range) bool { return r.Figure == metric && r.Class == class })]
 }
 
-// CorrectedRange returns the range of TPOT after a correction by one measured run of the same GPU, model and
-// engine. otherLayoutOrFormat says that this run had another layout or number format. The ranges cover those of
-// published closed loops, each corrected by the TPOT of another one of its publisher (accuracy/errors.md).
+// CorrectedRange returns the range of TPOT after a correction by one measured run of the same GPU, model and engine.
+// otherLayoutOrFormat says that this run had another layout or number format. The ranges cover the errors of published
+// closed-loop runs, each corrected by the TPOT of another run from the same publisher (accuracy/errors.md).
 func CorrectedRange(otherLayoutOrFormat bool) Range {
 	if otherLayoutOrFormat {
 		return Range{Figure: TPOT, Low: 0.82, High: 1.23, Like: "corrected by a run with another layout or format"}
@@ -177,8 +167,8 @@ func (r Range) Expect(ms float64) string {
 	return fmt.Sprintf("%s: expect %.*f to %.*f ms %s", name, digits, r.Low*ms, digits, r.High*ms, basis)
 }
 
-// Errors summarises a metric's errors for an engine, GPU generation ("*": all) and kind of model, on
-// prompts up to LongPrompt.
+// Errors summarises the prediction errors of a metric (Figure) for an engine, a GPU generation and a kind of model, on
+// prompts up to LongPrompt. The generation "*" marks a summary of all generations.
 type Errors struct {
 	Figure string
 	Scope
@@ -198,7 +188,7 @@ var builtinErrors = table.Embedded("errors.csv", errorRows, readRows(func(r *tab
 	}
 }))
 
-// FindErrors returns the errors of a metric; false if no such run was measured.
+// FindErrors returns the errors of a metric for the deployment d, or false if no such run was measured.
 func FindErrors(metric string, d Scope) (Errors, bool) {
 	for _, e := range builtinErrors() {
 		if e.Figure == metric && e.Covers(d) {

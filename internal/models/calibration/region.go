@@ -18,9 +18,9 @@ const (
 // Kinds of layouts.
 const (
 	Tensor      = "tensor"   // one GPU, or tensor and expert parallelism in a node
-	MultiNode   = "nodes"    // the same over more than a node's GPUs
+	MultiNode   = "nodes"    // Tensor across several nodes
 	AttentionDP = "ranks"    // attention data parallelism in a node
-	WideEP      = "wide"     // the same over more than a node's GPUs
+	WideEP      = "wide"     // AttentionDP across several nodes
 	Pipeline    = "pipeline" // any layout with stages
 )
 
@@ -45,7 +45,7 @@ const (
 	Speculative
 	Offload
 	DividedContext
-	Linear // this and the following are kinds of attention
+	Linear // Linear, Sparse and Compressed are kinds of attention
 	Sparse
 	Compressed
 	Images // in the prompts; no run of the fit has any
@@ -57,7 +57,7 @@ const NewerAttention = Linear | Sparse | Compressed
 // ThinlyMeasuredModels names the models of [Deployment.IsThinlyMeasured] in a sentence.
 const ThinlyMeasuredModels = "MoE models with linear, sparse or compressed attention"
 
-// traitNames has the name of each trait in a table and in a sentence.
+// traitNames holds a pair {name in the CSV tables, name in a sentence} for each trait, in the order of the bits.
 var traitNames = [...][2]string{
 	{"disaggregated", "P/D disaggregation"}, {"speculative", "speculative decoding"}, {"offload", "KV offload"},
 	{"dcp", "decode context parallelism"},
@@ -135,8 +135,8 @@ func (r Region) hasMeasurements(s Scope, traits Traits) bool {
 // Unmeasured names what sets d apart from all runs of the built-in fit, or returns "".
 func (d Deployment) Unmeasured() string { return Region(builtinRegion()).Lacks(d) }
 
-// IsThinlyMeasured reports whether d has a MoE model with [NewerAttention]. Their kernels change quickly, so the few
-// measured runs say little about another family or engine version, even inside the region.
+// IsThinlyMeasured reports whether d has a MoE model with [NewerAttention]. The kernels of such models change quickly,
+// so the few measured runs say little about another family or engine version, even inside the region.
 func (d Deployment) IsThinlyMeasured() bool { return d.Kind == MoE && d.Traits&NewerAttention != 0 }
 
 // Gaps returns the parts of [Deployment.Unmeasured] as a list.
@@ -170,16 +170,15 @@ func (r Region) gaps(d Deployment) []string {
 			displayNames[d.Layout], d.GPUs, maxGPUs, modelsOnGPUs))
 	}
 
-	// The traits from Linear on, which are kinds of attention, count as measured with any kind of model.
+	// Images are never measured. A kind of attention counts as measured with any kind of model, whereas the other
+	// traits must have been measured with d's kind.
 	for i, names := range traitNames {
 		switch trait := d.Traits & (1 << i); {
 		case trait == Images:
 			missing = append(missing, names[1])
 		case trait >= Linear && !r.hasMeasurements(Scope{Vendor: d.Vendor}, trait):
 			missing = append(missing, fmt.Sprintf("models with %s on %s", names[1], displayNames[d.Vendor]))
-		case trait != 0 &&
-			trait < Linear &&
-			!r.hasMeasurements(Scope{Vendor: d.Vendor, Kind: d.Kind}, trait):
+		case trait != 0 && trait < Linear && !r.hasMeasurements(Scope{Vendor: d.Vendor, Kind: d.Kind}, trait):
 			missing = append(missing, fmt.Sprintf("%s for %s on %s", names[1], models, displayNames[d.Vendor]))
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // Scope describes a deployment, or the deployments that a term applies to. In a term an
 // empty field matches everything.
 type Scope struct {
-	Engine          string // preset; in a term vllm matches all its variants, and vllm-0.12 older ones
+	Engine          string // preset; in a term, vllm matches all variants, and vllm-0.12 versions up to 0.12
 	Vendor          string
 	Generation, GPU string
 	Format          string // number format of most weights
@@ -60,14 +60,17 @@ func (s Scope) Version() int {
 // Covers reports whether a deployment lies in the scope.
 func (s Scope) Covers(d Scope) bool {
 	matches := func(want, have string) bool { return want == "" || want == have }
-	return matches(s.Source, d.Source) && matches(s.Vendor, d.Vendor) &&
-		matches(s.Generation, d.Generation) && matches(s.GPU, d.GPU) &&
-		matches(s.Format, d.Format) && matches(s.Kind, d.Kind) &&
+	return matches(s.Source, d.Source) &&
+		matches(s.Vendor, d.Vendor) &&
+		matches(s.Generation, d.Generation) &&
+		matches(s.GPU, d.GPU) &&
+		matches(s.Format, d.Format) &&
+		matches(s.Kind, d.Kind) &&
 		matches(s.Layout, d.Layout) &&
 		s.coversEngine(d)
 }
 
-// coversEngine reports whether the scope names no engine, or the deployment's, its family or a later version of it.
+// coversEngine reports whether s.Engine is empty, is d's engine or engine family, or is a later version of d's engine.
 func (s Scope) coversEngine(d Scope) bool {
 	if s.Engine == "" || s.Engine == d.Engine || s.Engine == d.Family() {
 		return true
@@ -75,7 +78,7 @@ func (s Scope) coversEngine(d Scope) bool {
 	return s.Family() == d.Family() && 0 < d.Version() && d.Version() < s.Version()
 }
 
-// H20 is the generation of that GPU alone. It runs Hopper's kernels, so it has Hopper's terms too.
+// H20 is a generation that consists of the H20 GPU alone. That GPU runs Hopper's kernels, so Hopper's terms apply too.
 const H20 = "h20"
 
 // Scales reports whether a term of this scope multiplies the times of a deployment.
@@ -86,11 +89,12 @@ func (s Scope) Scales(d Scope) bool {
 	return s.Covers(d)
 }
 
-// promptHostGroups hold the host's time for prompts, in which the engines differ on any GPU.
+// promptHostGroups are the groups for the CPU time spent on prompts, which differs between engines on any GPU.
 var promptHostGroups = []string{"eager", "launches", FrontEnd}
 
-// Pooled returns the deployment whose terms apply to a group of s. On Ampere, Ada and consumer Blackwell, too few runs
-// tell SGLang from vLLM, and separate terms ranked the two against every direct comparison of dense models.
+// Pooled returns the scope under which to look up s's terms for a group of operators. On Ampere, Ada and consumer
+// Blackwell, SGLang uses vLLM's terms for dense models, except for the CPU time spent on prompts. Too few runs
+// distinguish the engines there, and separate terms gave a ranking that contradicted every direct comparison.
 func (s Scope) Pooled(group string) Scope {
 	fewRuns := s.Generation == "ampere" || s.Generation == "ada" || s.Generation == "blackwell-consumer"
 	if fewRuns && s.Family() == "sglang" && s.Kind != MoE && !slices.Contains(promptHostGroups, group) {
@@ -125,10 +129,7 @@ const ScopeColumns = "engine,vendor,generation,gpu,format,kind,layout,source"
 
 // Cells returns the scope as part of a row.
 func (s Scope) Cells() string {
-	return strings.Join(
-		[]string{s.Engine, s.Vendor, s.Generation, s.GPU, s.Format, s.Kind, s.Layout, s.Source},
-		",",
-	)
+	return strings.Join([]string{s.Engine, s.Vendor, s.Generation, s.GPU, s.Format, s.Kind, s.Layout, s.Source}, ",")
 }
 
 // ReadScope reads the columns of a scope; missing ones are empty.
@@ -145,7 +146,7 @@ func ReadScope(r *table.Row) Scope {
 	}
 }
 
-// readRows reads a table with a function for one row.
+// readRows returns a function that reads a table and converts each row with parseRow.
 func readRows[T any](parseRow func(*table.Row) T) func(file string, text []byte) ([]T, error) {
 	return func(file string, text []byte) (list []T, err error) {
 		t, err := table.Read(file, bytes.NewReader(text))

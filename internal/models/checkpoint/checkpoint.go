@@ -47,7 +47,8 @@ func ID(m *arch.Model) string {
 	return ""
 }
 
-// MatchedName returns the result of [arch.Match] if that is how a name led to the model m, which may be nil. Otherwise it returns "".
+// MatchedName returns the result of [arch.Match] for name, if the model m was found through that match and not by its
+// literal name. Otherwise, or if m is nil, it returns "".
 func MatchedName(name string, m *arch.Model) (spelling string, exact bool) {
 	if m == nil || m.Name == name {
 		return "", false
@@ -63,7 +64,7 @@ func MatchedName(name string, m *arch.Model) (spelling string, exact bool) {
 	return spelling, exact
 }
 
-// Title returns the name for people of a model that was loaded by a name or a path.
+// Title returns the display name of the model m, which was loaded by the given name or path.
 func Title(name string, m *arch.Model) string {
 	if alias, err := arch.Find(name); err == nil && alias.Name == m.Name { // several checkpoints share a catalogue entry
 		return filepath.Base(name)
@@ -72,8 +73,8 @@ func Title(name string, m *arch.Model) string {
 	return cmp.Or(spelling, m.Name)
 }
 
-// IsInferred reports whether a server's model was found by a loose match or by its repository. A --model beside it
-// may then describe that checkpoint instead of replacing it.
+// IsInferred reports whether a server's model was found by a loose match of its name, or read from its repository. A
+// --model flag given in addition may then describe the server's checkpoint instead of replacing it.
 func IsInferred(name string, m *arch.Model) bool {
 	spelling, _ := MatchedName(name, m)
 	return spelling != "" || ID(m) != ""
@@ -141,14 +142,15 @@ func NamedBy(name string, m *arch.Model) string {
 }
 
 func holdsWeights(dir string) bool {
-	entries, _ := filepath.Glob(filepath.Join(dir, "*.*")) // a failure counts as no weights, and the script then asks for the checkpoint
+	// A failure counts as no weights, and the launch script then asks for the checkpoint.
+	entries, _ := filepath.Glob(filepath.Join(dir, "*.*"))
 	return slices.ContainsFunc(entries, func(name string) bool {
 		return slices.Contains([]string{".safetensors", ".bin", ".pt", ".pth"}, filepath.Ext(name))
 	})
 }
 
-// PublishedID returns the Hugging Face id of the catalogue's model m, which the user called name, with its
-// weights in some formats. It is "" if no such checkpoint is known.
+// PublishedID returns the Hugging Face id of a checkpoint of the catalogue's model m with the given weight formats, or
+// "" if none is known. name is the user's name for the model.
 func PublishedID(name string, m *arch.Model, weights arch.Weights) string {
 	spelling, exact := arch.Match(name)
 	if !exact { // such as a fine-tuned copy

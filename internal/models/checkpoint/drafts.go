@@ -17,8 +17,9 @@ var mtpModelTypes = []string{
 	"qwen3_5", "qwen3_5_moe", "qwen3_next", "qwen4_exp", "step3p5", "step5",
 }
 
-// HasMTPLayers reports whether a model is known to bring layers for multi-token prediction.
+// HasMTPLayers reports whether a model is known to have layers for multi-token prediction.
 func HasMTPLayers(m *arch.Model) bool {
-	borrowsType := strings.Contains(strings.ToLower(m.Name), "kimi") // some checkpoints have DeepSeek's model type, but not these layers
+	// Some Kimi checkpoints have DeepSeek's model type, but not its MTP layers.
+	borrowsType := strings.Contains(strings.ToLower(m.Name), "kimi")
 	return slices.Contains(mtpModelTypes, strings.TrimSuffix(m.Type, "_text")) && !borrowsType
 }

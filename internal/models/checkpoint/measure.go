@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// Measure gives a model the size of its weight files: the one that their index states, or else that of the files in
-// its folder. config is the text of its config.json. The model is usable without a size, so a bad index is only noted
-// in m.Assumed.
+// Measure sets m.CheckpointBytes to the size that the safetensors index states, or else to the size of the weight files
+// on disk. It ignores implausible sizes and float32 checkpoints. config is the text of config.json. The model is usable
+// without a size, so a bad index is only noted in m.Assumed.
 func Measure(m *arch.Model, config []byte, files *hub.Files) {
 	if m.Weights == arch.Uniform(precision.BF16) && isFloat32(config) { // engines load it in 16 bits
 		return
@@ -49,8 +49,8 @@ func isPossibleSize(m *arch.Model, size int64) bool {
 	return minBytes <= size && size <= maxBytes
 }
 
-// isUnquantizedSize reports whether a quantized model is given the size that it has in 16 bits, as by an index that
-// was copied from the original.
+// isUnquantizedSize reports whether m is quantized although size is about what its 16-bit weights would take. That
+// happens when the index was copied from the original checkpoint.
 func isUnquantizedSize(m *arch.Model, size int64) bool {
 	bf16 := arch.Uniform(precision.BF16)
 	layers, rest := estimateBytes(m, bf16)

@@ -20,8 +20,8 @@ func ComponentBytes(m *arch.Model, formats *arch.Weights, c arch.Component, para
 	return float64(float64(params) * bytesPerParam)
 }
 
-// estimateBytes returns the bytes of a checkpoint's files in some formats: those of the layers, with one for
-// multi-token prediction, and the rest, with the encoders.
+// estimateBytes estimates the size of a checkpoint in the given formats. layers includes one MTP layer if the model has
+// any. rest covers the embedding, the head and the encoders.
 func estimateBytes(m *arch.Model, formats arch.Weights) (layers, rest float64) {
 	rest = float64(2 * m.Others)
 	for i, params := range m.Params() {
@@ -38,7 +38,8 @@ func estimateBytes(m *arch.Model, formats arch.Weights) (layers, rest float64) {
 	return layers, rest
 }
 
-// SizeApplies reports whether the size of a model's files holds for weights in some formats.
+// SizeApplies reports whether the size of m's files is valid for the given formats: each component must have as many
+// bytes per parameter as in the checkpoint.
 func SizeApplies(m *arch.Model, formats arch.Weights) bool {
 	for c, params := range m.Params() {
 		if params > 0 && formats[c].Bytes != m.Weights[c].Bytes {
@@ -48,8 +49,8 @@ func SizeApplies(m *arch.Model, formats arch.Weights) bool {
 	return true
 }
 
-// LayerScale returns the factor on the estimated memory of the layers with which the checkpoint has its true size.
-// It is 1 if that size is unknown, is near the estimate, or belongs to other formats.
+// LayerScale returns the factor by which to scale the layers' estimated memory so that the total matches the
+// checkpoint's actual size. It is 1 if that size is unknown, is near the estimate, or belongs to other formats.
 func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 	if m.CheckpointBytes == 0 || !SizeApplies(m, formats) {
 		return 1
@@ -67,7 +68,7 @@ func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 	return (size - rest) / layers
 }
 
-// SizeRange returns the range in which the size of a model's files can lie: from 1 to 40 bits for a weight of its layers.
+// SizeRange returns the bounds of a plausible size of m's files, which allow 1 to 40 bits per weight of its layers.
 func SizeRange(m *arch.Model) (minBytes, maxBytes int64) {
 	layers, rest := estimateBytes(m, arch.Uniform(precision.BF16))
 	return int64(rest) + int64(layers)/16, int64(rest+layers) * 40 / 16

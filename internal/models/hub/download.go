@@ -37,7 +37,7 @@ type repoClient struct {
 	id       string
 }
 
-// Download returns the files of a model's branch main on the hub. In offline mode it returns the cached ones.
+// Download returns the files of a model's main branch on the hub. In offline mode it returns the cached ones.
 func Download(ctx context.Context, id string) (*Files, error) {
 	if isTrue(cmp.Or(os.Getenv("HF_HUB_OFFLINE"), os.Getenv("TRANSFORMERS_OFFLINE"))) {
 		if files := Cached(id); files != nil {
@@ -49,7 +49,8 @@ func Download(ctx context.Context, id string) (*Files, error) {
 
 	endpoint, err := url.Parse(cmp.Or(os.Getenv("HF_ENDPOINT"), DefaultEndpoint))
 	if err != nil || endpoint.Host == "" || !slices.Contains([]string{"http", "https"}, endpoint.Scheme) {
-		return nil, usererr.New("HF_ENDPOINT must be a URL that begins with https:// or http://") // its value may hold a password
+		// Do not quote the value, which may hold a password.
+		return nil, usererr.New("HF_ENDPOINT must be a URL that begins with https:// or http://")
 	}
 
 	c := repoClient{endpoint: endpoint, token: userToken(), timeout: defaultTimeout, id: id}
@@ -74,7 +75,7 @@ func isTrue(value string) bool {
 	return slices.Contains([]string{"1", "ON", "YES", "TRUE"}, strings.ToUpper(value))
 }
 
-// disableTokenEnv is the variable that keeps any token from the hub (get_token_to_send).
+// disableTokenEnv is the variable that prevents sending any token (get_token_to_send in huggingface_hub).
 const disableTokenEnv = "HF_HUB_DISABLE_IMPLICIT_TOKEN"
 
 // userToken returns the user's access token: that of the environment, or else the one that "hf auth login" stored.
@@ -89,7 +90,8 @@ func userToken() string {
 	return strings.TrimSpace(string(stored))
 }
 
-// hideToken removes the token from a server's text. A short one is a placeholder, and may occur by chance.
+// hideToken removes the token from a server's text. A short token is left alone: it is a placeholder, and may occur in
+// the text by chance.
 func (c *repoClient) hideToken(text string) string {
 	if len(c.token) < 8 {
 		return text
@@ -101,9 +103,7 @@ func (c *repoClient) hideToken(text string) string {
 // would also pass it to subdomains and to other ports.
 func (c *repoClient) authorize(r *http.Request) {
 	r.Header.Del("Authorization")
-	if c.token != "" &&
-		r.URL.Scheme == c.endpoint.Scheme &&
-		r.URL.Host == c.endpoint.Host {
+	if c.token != "" && r.URL.Scheme == c.endpoint.Scheme && r.URL.Host == c.endpoint.Host {
 		r.Header.Set("Authorization", "Bearer "+c.token)
 	}
 }

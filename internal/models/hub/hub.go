@@ -21,7 +21,7 @@ import (
 // Scheme precedes a model's id in the URI of its repository.
 const Scheme = "hf://"
 
-// IndexFile states the size of a checkpoint, and then lists its tensors. Only its beginning is downloaded.
+// IndexFile states the size of a checkpoint, and then lists its tensors. The download of a large one is truncated.
 const IndexFile = "model.safetensors.index.json"
 
 // Files are the files of one repository.
@@ -51,8 +51,8 @@ func hfHome() string {
 	return pathFromEnv("HF_HOME", filepath.Join(pathFromEnv("XDG_CACHE_HOME", "~/.cache"), "huggingface"))
 }
 
-// CutRevision splits an address ORG/NAME@REVISION, whose revision is a branch, a tag or a commit. It returns any
-// other text with "".
+// CutRevision splits an address ORG/NAME@REVISION, whose revision is a branch, a tag or a commit. Any other text is
+// returned unchanged, with an empty revision.
 func CutRevision(address string) (id, revision string) {
 	if id, revision, found := strings.Cut(address, "@"); found && IsID(id) && filepath.IsLocal(revision) {
 		return id, revision
@@ -65,8 +65,8 @@ var commitPattern = regexp.MustCompile(`^[0-9a-f]{40}$`)
 // IsCommit reports whether a revision is the hash of a commit.
 func IsCommit(revision string) bool { return commitPattern.MatchString(revision) }
 
-// Cached returns the files at a model's address in the local cache, or nil if that lacks its config.json. Without
-// a revision they are those of the branch main, or of the only revision that was downloaded.
+// Cached returns the files of ORG/NAME[@REVISION] in the local cache, or nil if the model's config.json is not there.
+// The revision defaults to the main branch, or to the only one that was downloaded.
 func Cached(address string) *Files {
 	id, revision := CutRevision(address)
 	if !IsID(id) {
@@ -121,7 +121,7 @@ func IsPublished(id string) bool { return IsID(id) && checkpointRow(id) != nil }
 // NeedsRemoteCode reports whether a published checkpoint is served with --trust-remote-code.
 func NeedsRemoteCode(id string) bool { return slices.Contains(checkpointRow(id), remoteCodeMark) }
 
-// IDFor returns the id of a published checkpoint for a name as the catalogue spells it, or "".
+// IDFor returns the id of the published checkpoint for a catalogue name, or "".
 func IDFor(name string) (id string) {
 	for line := range strings.Lines(checkpoints) {
 		switch fields := strings.Fields(line); {

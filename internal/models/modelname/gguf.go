@@ -12,8 +12,8 @@ var (
 	packagingPattern = lazyRegexp(`[-.](gguf|ggml|ud|i1|imatrix|latest|\d{5}-of-\d{5})\b`)
 )
 
-// ggufBits holds the mean bits of a weight with its scales. Q3 to Q6 agree with the table for Llama 2 7B in the
-// README of llama.cpp's quantize tool.
+// ggufBits maps a type's nominal bits to its mean bits per weight, including scales. Q3 to Q6 agree with the table for
+// Llama 2 7B in the README of llama.cpp's quantize tool.
 var ggufBits = map[string]float64{
 	"2": 3,
 	"3": 3.9,
@@ -23,18 +23,18 @@ var ggufBits = map[string]float64{
 	"8": 8.5,
 }
 
-// iQuantSaving is how many bits fewer a type such as IQ4_XS has.
+// iQuantSaving is how many bits per weight an I-quant such as IQ4_XS saves relative to ggufBits.
 const iQuantSaving = 0.55
 
 // GGUF is what the name of a GGUF checkpoint, or a tag of Ollama, says.
 type GGUF struct {
 	Model string  // the rest of the name
 	Type  string  // such as Q4_K_M; "" if Model states another number format
-	Bits  float64 // of a weight; 0 without a Type
+	Bits  float64 // per weight; 0 without a Type
 }
 
-// ReadGGUF parses such a name. Without a number format it assumes Q4_K_M, which is Ollama's default. It
-// reports false for other names, and for a type of unknown size.
+// ReadGGUF parses the name of a GGUF checkpoint or an Ollama tag. Without a number format it assumes Q4_K_M, which is
+// Ollama's default. It reports false for other names, and for a type of unknown size.
 func ReadGGUF(name string) (GGUF, bool) {
 	text := toDashed(strings.ReplaceAll(path.Base(strings.ReplaceAll(name, `\`, "/")), ":", "-"))
 	if !ggufPattern().MatchString(text) && !ollamaTag().MatchString(name) {

@@ -55,7 +55,7 @@ func Quantized(name string) bool { return quantizedPattern().MatchString(toDashe
 // Index holds the names and aliases of a catalogue.
 type Index struct {
 	names            []string
-	tokensOfName     [][]string            // of each name, without repeats
+	tokensOfName     [][]string            // parallel to names; without repeats
 	spellings        map[string][]spelling // by their letters and digits
 	significantWords map[string]bool       // words that tell models apart
 	suffix           *regexp.Regexp
@@ -94,7 +94,8 @@ func splitTokens(text string) []string { return tokenPattern().FindAllString(toD
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// What can stand between two digits.
+// The separators that can occur between two digits. sizeDot encodes the dot of a size such as 1.7b, to distinguish it
+// from the dot of a version.
 const (
 	noSeparator = ' '
 	dash        = '-'
@@ -102,7 +103,8 @@ const (
 	sizeDot     = ','
 )
 
-// stripSeparators returns a dashed name without its separators, and what stood between each two digits.
+// stripSeparators returns a dashed name without its separators. For each pair of adjacent digits in the result,
+// digitSeparators has one byte: the separator that was between them, or noSeparator.
 func stripSeparators(name string) (letters, digitSeparators string) {
 	name = sizePattern().ReplaceAllStringFunc(name, func(s string) string {
 		return strings.Replace(s, ".", string(sizeDot), 1)
@@ -125,8 +127,8 @@ func stripSeparators(name string) (letters, digitSeparators string) {
 	return string(stripped), string(between)
 }
 
-// accepts reports whether digits with these separators give the spelling's numbers. A dash may stand for a
-// dot, and a version may lose its dot, as in llama-31-8b. A size may not: 17b is not 1.7b.
+// accepts reports whether digits with these separators give the same numbers as s. A dash may replace a dot, and a
+// version may lose its dot, as in llama-31-8b. A size may not lose it: 17b is not 1.7b.
 func (s spelling) accepts(digitSeparators string) bool {
 	for i, got := range []byte(digitSeparators) {
 		want := s.digitSeparators[i]
@@ -139,7 +141,7 @@ func (s spelling) accepts(digitSeparators string) bool {
 	return true
 }
 
-// canonicalName returns the catalogue's spelling of a dashed name with its suffixes, or "".
+// canonicalName returns the catalogue's spelling of a dashed name, followed by the name's suffixes, or "".
 func (x *Index) canonicalName(name string) string {
 	letters, digitSeparators := stripSeparators(name)
 	for _, s := range x.spellings[letters] {
@@ -159,8 +161,8 @@ func (x *Index) canonicalName(name string) string {
 // maxNameLen is the longest file name of common file systems.
 const maxNameLen = 255
 
-// Match returns the catalogue's spelling of the model that a name or a path means, or "". exact reports
-// that only separators and the order of the endings differ. Otherwise words were left out, and the match is an assumption.
+// Match returns the catalogue's spelling of the model that a name or a path means, or "". exact reports that only
+// separators and the order of the endings differ. Otherwise words were left out, and the match is an assumption.
 func (x *Index) Match(text string) (name string, exact bool) {
 	parts := splitPath(text)
 	for i, part := range slices.Backward(parts) {
@@ -196,8 +198,9 @@ func splitPath(text string) (parts []string) {
 	return parts
 }
 
-// findEmbeddedName returns the longest name among words that say nothing else. It must state its size, because
-// in a family without sizes any word may mark another member.
+// findEmbeddedName returns the catalogue name that matches the longest run of words in text, provided that the other
+// words say nothing about the model, or "". The name must include a size, because in a family without sizes any extra
+// word may mark another member.
 func (x *Index) findEmbeddedName(text string) string {
 	words := strings.Split(text, "-")
 	for n := len(words) - 1; n > 0; n-- {
@@ -273,9 +276,7 @@ func (x *Index) Nearest(text string) []string {
 		}
 	}
 
-	slices.SortStableFunc(related, func(a, b string) int {
-		return cmp.Compare(scores[b], scores[a])
-	})
+	slices.SortStableFunc(related, func(a, b string) int { return cmp.Compare(scores[b], scores[a]) })
 	return related[:min(5, len(related))]
 }
 
@@ -298,7 +299,7 @@ func NotCovered(name string) string {
 	return ""
 }
 
-// SameFile reports whether two paths end alike: in a file's name, or in the folder of a config.json.
+// SameFile reports whether two paths have the same base name, ignoring a final /config.json.
 func SameFile(a, b string) bool {
 	baseName := func(path string) string {
 		return filepath.Base(strings.TrimSuffix(filepath.ToSlash(path), "/config.json"))

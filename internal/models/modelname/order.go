@@ -10,14 +10,14 @@ import (
 // tuning, the date, a recipe, a method or a format, the width, and a variant of the format.
 var endingPattern = lazyRegexp(`^(?:(instruct|it|chat|base|thinking)|(\d{4})|(smoothquant|autoround)|(awq|gptq|bnb|bf16|(?:nv|mx)?fp[48])|(int[48]|[48]bit|w\da\d+)|(dynamic|block|static|qad|ct))$`)
 
-// The groups of [endingPattern] at which the endings, and among them the words of the number format, begin.
+// Indexes of capture groups in [endingPattern]: the first of all, and the first that describes the number format.
 const (
 	firstEndingGroup = 1
 	firstFormatGroup = 3
 )
 
-// moveEndings moves the words of a dashed name that belong to a group of [endingPattern], from the given one on, to its
-// end.
+// moveEndings moves the words that match group firstGroup or a later group of [endingPattern] to the end of a dashed
+// name, in the order of the groups.
 func moveEndings(name string, firstGroup int) string {
 	rank := func(word string) int {
 		if groups := endingPattern().FindStringSubmatch(word); groups != nil {
@@ -26,9 +26,7 @@ func moveEndings(name string, firstGroup int) string {
 		return -1
 	}
 	words := strings.Split(name, "-")
-	slices.SortStableFunc(words, func(a, b string) int {
-		return cmp.Compare(rank(a), rank(b))
-	})
+	slices.SortStableFunc(words, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	return strings.Join(words, "-")
 }
 

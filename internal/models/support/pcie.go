@@ -11,7 +11,7 @@ const PCIeEfficiency = 0.5
 // JoinedByPCIe reports whether PCIe is the link between the GPUs of a machine.
 func JoinedByPCIe(g *hardware.GPU) bool { return g.Domain > 1 && g.Link <= g.Host }
 
-// IsPCIeCard reports whether the catalogue joins the GPUs of this name by PCIe.
+// IsPCIeCard reports whether the catalogue's GPU of this name is [JoinedByPCIe].
 func IsPCIeCard(name string) bool {
 	listed, err := hardware.Find(name)
 	return err == nil && JoinedByPCIe(&listed)

@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// firstAsyncVersion is the version from which vLLM schedules asynchronously by default (its pull request 27614).
+// firstAsyncVersion is 0.14 as [VLLMVersion] encodes it. From that version, vLLM schedules asynchronously by default
+// (its pull request 27614).
 const firstAsyncVersion = 14
 
-// VLLMVersion returns a version as 1000 × major + minor: the server's own, such as 0.9.2, or else that of a preset or of
-// rules, such as vllm-0.12. It is 0 if neither has one.
+// VLLMVersion returns a version as 1000 × major + minor. It uses serverVersion, such as 0.9.2, or else the name of a
+// preset or rule set, such as vllm-0.12. It returns 0 if neither contains a version.
 func VLLMVersion(serverVersion, preset string) int {
 	return cmp.Or(
 		versionNumber(strings.TrimPrefix(serverVersion, "v")),

@@ -1,6 +1,6 @@
 // Package terms multiplies the times of a roofline by the factor and the terms of a correction.
 //
-// One factor cannot match both a light and a heavy load, so a fit to several loads divides each pass. Let base be
+// One factor cannot match both a light and a heavy load, so a fit to several loads splits each pass. Let base be
 // the predicted time of a pass that decodes one token without context. A pass that is predicted to take t takes
 //
 //	factor × (Base × min(t, base) + Decodes × max(0, t − base))    without prompts
@@ -25,7 +25,7 @@ const (
 	Prompts
 )
 
-// Names are those of the terms among the parts of a card, where they follow the factor.
+// Names holds the terms' names in the Parts of a [fit.Card], where they follow the overall factor.
 var Names = [...]string{"base", "decodes", "prompts"}
 
 // None changes nothing.
@@ -81,8 +81,8 @@ func NewModel(setup roofline.Setup, factor float64, t Terms) (*Model, error) {
 	return &Model{raw, factor, t, base.Ms()}, err
 }
 
-// correctMs corrects the time of a pass, whose work beyond the base has the term with this index. It keeps the order
-// of times, so a lower bound stays one.
+// correctMs corrects the time of a pass. termIndex selects the term for the time beyond baseMs. The correction is
+// monotonic, so a lower bound remains a lower bound.
 func (m *Model) correctMs(ms float64, termIndex int) float64 {
 	if m.Terms == None {
 		return m.Factor * ms
@@ -90,7 +90,7 @@ func (m *Model) correctMs(ms float64, termIndex int) float64 {
 	return m.Factor * (float64(m.Terms[Base]*min(ms, m.baseMs)) + float64(m.Terms[termIndex]*max(0, ms-m.baseMs)))
 }
 
-// correctDuration corrects a predicted duration. The roofline gives the whole of a pass with prompts as PrefillMs.
+// correctDuration relies on the roofline reporting the whole time of a pass with prompts as PrefillMs.
 func (m *Model) correctDuration(d latency.Duration, err error) (latency.Duration, error) {
 	return latency.Duration{
 		PrefillMs: m.correctMs(d.PrefillMs, Prompts),

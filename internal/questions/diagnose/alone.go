@@ -69,9 +69,7 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 // earlier call puts that prefix into the cache.
 func loneTask(id string, miss *misses.Miss) *trace.Task {
 	const settleMs = 100 // so that no pass of an earlier call is in flight
-	prompt, onFirstRank :=
-		token.Stream(token.Identity(id), int(miss.Input)),
-		&trace.Details{DPRank: new(int32(0))}
+	prompt, onFirstRank := token.Stream(token.Identity(id), int(miss.Input)), &trace.Details{DPRank: new(int32(0))}
 	call := trace.Node{
 		ID: id, Input: prompt, InputTokens: miss.Input, OutputTokens: max(miss.Output, 1),
 		Extends: -1, NotBeforeMs: settleMs, Details: onFirstRank,

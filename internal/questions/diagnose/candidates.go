@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// setting gives a key a value, which is a YAML text.
+// setting is a configuration key with its value as YAML text.
 type setting struct{ key, value string }
 
 func newSetting(key string, value any) setting { return setting{key, fmt.Sprint(value)} }
@@ -23,7 +23,7 @@ func newSetting(key string, value any) setting { return setting{key, fmt.Sprint(
 type candidate struct {
 	settings []setting
 	tradeoff string // what it costs besides GPUs
-	poolName string // the name of the pool that it is for; "" for the whole fleet
+	poolName string // the pool that it changes; "" for the whole fleet
 }
 
 func newCandidate(settings ...setting) candidate { return candidate{settings: settings} }
@@ -33,10 +33,13 @@ func (c candidate) withTradeoff(tradeoff string) candidate {
 	return c
 }
 
-// tunablePool is a pool of the run, with the section of its own keys.
+// tunablePool is a pool of the run, with the facts that decide which changes are tried on it.
 type tunablePool struct {
 	*run.Pool
-	section       string
+
+	// section is the configuration section that holds this pool's own keys.
+	section string
+
 	missFraction  float64 // the fraction of the misses that were delayed in this pool
 	peakInstances int
 	heldBack      bool // the run has the cause held_back
@@ -44,7 +47,7 @@ type tunablePool struct {
 	lengthsOnly   bool // the trace has no shared prefixes
 }
 
-// scopedKey turns a key for all pools into the key that sets the same for this pool alone.
+// scopedKey turns a key that applies to all pools into the matching key for this pool alone.
 func (p *tunablePool) scopedKey(name string) string { return tunable.PoolKey(p.section, name) }
 
 // modelContextLen returns the context length of the pool's model, or the largest int if that is unknown.
@@ -57,7 +60,6 @@ func (p *tunablePool) modelContextLen() int {
 
 func (p *tunablePool) isAutoscaled() bool { return p.Scaling.Policy != fleet.None }
 
-// pools describes the pools of the run.
 func (d *diagnoser) pools() (pools []*tunablePool) {
 	for i := range d.runPoint.Plan.Pools {
 		p := &tunablePool{Pool: &d.runPoint.Plan.Pools[i], section: d.runPoint.Sections[i]}
@@ -74,8 +76,8 @@ func (d *diagnoser) pools() (pools []*tunablePool) {
 	return pools
 }
 
-// bottlenecks returns up to four pools whose settings are varied, those that delayed most misses first. A pool
-// counts if it delayed a tenth of the misses. If calls were lost, every pool counts.
+// bottlenecks returns up to four pools whose settings are varied, starting with the one that delayed the most misses. A
+// pool qualifies if it delayed at least a tenth of the misses. If lost calls are a cause, every pool qualifies.
 func (d *diagnoser) bottlenecks(pools []*tunablePool) []*tunablePool {
 	const minMissFraction, maxPools = 0.1, 4
 	list := slices.DeleteFunc(slices.Clone(pools), func(p *tunablePool) bool {
@@ -103,7 +105,8 @@ func (d *diagnoser) candidates() (list []candidate) {
 			p.cudaGraphCandidates(), p.tpCandidates(), p.sizeCandidates(), p.rebalanceCandidates(pools)))
 	}
 
-	// Also resize the other pool of a bottleneck's bucket, so that the table shows whether prefill or decode is short.
+	// Also resize the other pool of a bottleneck's bucket, so that the table shows whether prefill or decode lacks
+	// capacity.
 	for _, p := range pools {
 		inSameBucket := func(bottleneck *tunablePool) bool { return bottleneck.Bucket == p.Bucket }
 		if !slices.Contains(bottlenecks, p) && slices.ContainsFunc(bottlenecks, inSameBucket) {
@@ -111,12 +114,12 @@ func (d *diagnoser) candidates() (list []candidate) {
 		}
 	}
 
-	return slices.Concat(list, d.priorityCandidates(pools),
-		d.contextCandidates(pools), d.tierCandidates(), d.transferCandidates())
+	return slices.Concat(list,
+		d.priorityCandidates(pools), d.contextCandidates(pools), d.tierCandidates(), d.transferCandidates())
 }
 
-// routerCandidates tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes
-// no prompts, and a trace with only lengths has no cache hits, so these get only the first.
+// routerCandidates tries least_loaded and cache_aware if there are several ranks to choose from. It skips cache_aware
+// for a decode pool, which computes no prompts, and for a trace with only lengths, which has no cache hits.
 func (p *tunablePool) routerCandidates() (list []candidate) {
 	if p.peakInstances*p.Engine.DPSize == 1 {
 		return nil
@@ -131,10 +134,10 @@ func (p *tunablePool) routerCandidates() (list []candidate) {
 	return list
 }
 
-// schedulerCandidates varies the limits of a pass. It raises max_num_seqs to 256, or doubles a higher one if calls were
-// held back. A pool that computes prompts gets chunked prefill if that is off. Otherwise it gets token budgets of
-// 512, 2,048 and 8,192 for each rank, vLLM's cap on one prompt at a quarter of the budget, and SGLang's mixed
-// chunks.
+// schedulerCandidates varies the limits of a pass. It raises max_num_seqs to 256, or doubles a value of 256 or more if
+// calls were held back. A pool that computes prompts gets chunked prefill if that is off and the engine is not SGLang.
+// Otherwise such a pool gets token budgets of 512, 2,048 and 8,192 for each rank, vLLM's cap on one prompt at a quarter
+// of the budget, and SGLang's mixed chunks.
 func (p *tunablePool) schedulerCandidates() (list []candidate) {
 	const usualSeqs, minChunk = 256, 256
 	engine := &p.Engine
@@ -175,8 +178,8 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 }
 
 // kvCacheCandidates turns on prefix caching, and enlarges the KV cache: with 90 % of the GPU's memory, with all blocks
-// that fit, or with fp8. The pools of a prefill/decode pair must agree on the format, so transferCandidates changes
-// theirs.
+// that fit, or with fp8. The pools of a prefill/decode pair must agree on the format, so fp8 for both is left to
+// transferCandidates.
 func (p *tunablePool) kvCacheCandidates() (list []candidate) {
 	engine := &p.Engine
 	if !engine.EnablePrefixCaching && p.Role != metrics.DecodePool {
@@ -192,10 +195,12 @@ func (p *tunablePool) kvCacheCandidates() (list []candidate) {
 		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.GPUMemoryUtilization), usualUtilization)))
 	}
 
-	// The cache is well below what fits. If SGLang's max_total_tokens is what caps the cache, raise that key instead.
+	// Enlarge a cache that is well below what fits. If SGLang's max_total_tokens caps the cache, raise that key instead
+	// of the number of blocks.
 	if fittingBlocks := p.Memory.Blocks; float64(engine.NumGPUBlocks) < usualUtilization*float64(fittingBlocks) {
 		largerCache := newSetting(p.scopedKey(tunable.Blocks), fittingBlocks)
-		if maxTokens := engine.SGLang.MaxTotalTokens; maxTokens != nil && *maxTokens/engine.BlockSize == engine.NumGPUBlocks {
+		if maxTokens := engine.SGLang.MaxTotalTokens; maxTokens != nil &&
+			*maxTokens/engine.BlockSize == engine.NumGPUBlocks {
 			largerCache = newSetting(p.scopedKey("engine.sglang.max_total_tokens"), fittingBlocks*engine.BlockSize)
 		}
 		list = append(list, newCandidate(largerCache))
@@ -218,7 +223,7 @@ func (p *tunablePool) cudaGraphCandidates() []candidate {
 
 const fp8Tradeoff = "an FP8 KV cache can change outputs"
 
-// fp8HalvesCache reports whether an fp8 KV cache is possible, and smaller than the pool's.
+// fp8HalvesCache reports whether the pool has a 16-bit KV cache, and can be simulated with an fp8 one instead.
 func (p *tunablePool) fp8HalvesCache() bool {
 	return p.UsesRoofline() &&
 		p.GPU != nil &&
@@ -286,7 +291,8 @@ func (p *tunablePool) sizeCandidates() (list []candidate) {
 	return list
 }
 
-// plannerFloor makes Dynamo's Planner keep n instances, and adds those beyond the peak to its budget.
+// plannerFloor makes Dynamo's Planner keep at least n instances. If the Planner has a GPU budget, the budget grows by
+// the GPUs of the instances beyond the run's peak.
 func (p *tunablePool) plannerFloor(n int) candidate {
 	const section = "cluster.scaling.planner."
 	role := map[metrics.Pool]string{metrics.PrefillPool: "prefill_", metrics.DecodePool: "decode_"}[p.Role]
@@ -298,9 +304,9 @@ func (p *tunablePool) plannerFloor(n int) candidate {
 	return c
 }
 
-// rebalanceCandidates moves GPUs to the pool from a donor: the pool with the most spare GPUs of the same type among
-// those that delayed less than a tenth of the misses. The donor keeps at least one instance. A small move adds up to a
-// quarter to the pool, and a large one up to doubles it. Autoscaled pools take no part.
+// rebalanceCandidates moves GPUs to the pool from a donor. Among the pools that have the same GPU type and delayed less
+// than a tenth of the misses, the donor is the one with the most spare GPUs. It keeps at least one instance. A small
+// move grows the pool by up to a quarter, and a large move by up to its present size. Autoscaled pools take no part.
 func (p *tunablePool) rebalanceCandidates(pools []*tunablePool) (list []candidate) {
 	const donorMissLimit = 0.1
 	spareGPUs := func(o *tunablePool) int64 { return int64(o.Instances-1) * o.GPUs() }
@@ -352,7 +358,7 @@ func (d *diagnoser) priorityCandidates(pools []*tunablePool) []candidate {
 }
 
 // contextCandidates lifts max_model_len in all pools where it is below the longest call. It removes the limit, or sets
-// the model's whole context if the call exceeds even that. No change lengthens the model's own context.
+// the limit to the model's context length if the call is longer still. No change lengthens the model's own context.
 func (d *diagnoser) contextCandidates(pools []*tunablePool) []candidate {
 	var c candidate
 	for _, p := range pools {

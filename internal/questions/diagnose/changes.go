@@ -21,7 +21,7 @@ import (
 // Change is a change to the run's settings, and what the run attains with it.
 type Change struct {
 	Flags      string   `json:"flags"`    // for reprise simulate RUN
-	Settings   []string `json:"settings"` // the same, as --set takes them
+	Settings   []string `json:"settings"` // the same change as key=value pairs for --set
 	GPUs       float64  `json:"gpus"`
 	USDPerHour *float64 `json:"usd_per_hour"`
 	Attainment float64  `json:"attainment"`
@@ -58,7 +58,8 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 		d.addNote("Priority scheduling may help without more GPUs. To have it tried, give the requests a priority: a log needs a column of that name.")
 	}
 
-	// Pairs are only worth their trials if the user has an SLO, and even the best single change misses it.
+	// Pairs are worth their trials only if even the best single change misses the target. A [Setup] without an SLO
+	// skips them.
 	lacksSLO := d.options.setupRun != nil && !d.options.setupRun.hasSLO
 	if err != nil || lacksSLO || len(d.Changes) == 0 || !d.Changes[0].verdict.Misses() {
 		return err
@@ -70,8 +71,9 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 	return err
 }
 
-// setBaseline makes the trial of the unchanged run the baseline, because another version may have simulated the
-// stored run. It adds a note if the two attainments differ by more than half a point.
+// setBaseline makes the trial of the unchanged run the baseline, because another version of Reprise may have simulated
+// the stored run. It adds a note if the two attainments differ by more than half a percentage point. If the trial has
+// no outcome, the stored attainment is the baseline.
 func (d *diagnoser) setBaseline(unchanged *Change) {
 	d.baselineAttainment = *cmp.Or(d.Lowest, new(0.0))
 	if !unchanged.hasOutcome {
@@ -117,7 +119,7 @@ func (d *diagnoser) measureCalls() error {
 	})
 }
 
-// noteOverlongCall says if a call is longer than the context of every pool's model, which no change lengthens.
+// noteOverlongCall adds a note if a call is longer than the context of every pool's model, which no change lengthens.
 func (d *diagnoser) noteOverlongCall() {
 	maxContextLen := 0
 	for i := range d.runPoint.Plan.Pools {
@@ -181,9 +183,9 @@ func (d *diagnoser) resolve(settings []setting) *sweep.Point {
 	return point
 }
 
-// resolveRepaired resolves settings, and adds any further ones that a server needs to start. It returns nil if a
-// server would not start even so. It also does if a fitted correction applies to only one of the run and the
-// change, because their times could then not be compared.
+// resolveRepaired resolves settings, and adds any further ones that a server needs to start. It returns nil if a server
+// would not start even so. It also returns nil if a fitted correction applies to the run but not to the change, or the
+// reverse, because their times could then not be compared.
 func (d *diagnoser) resolveRepaired(settings []setting) (*sweep.Point, []setting) {
 	point := d.resolve(settings)
 	apply := func(extra []setting) {
@@ -196,10 +198,7 @@ func (d *diagnoser) resolveRepaired(settings []setting) (*sweep.Point, []setting
 	// The point is nil while the settings are impossible, but the repair may still make them possible.
 	for i, before := range d.pools() {
 		if point != nil {
-			apply(d.refitBlocks(
-				&tunablePool{Pool: &point.Plan.Pools[i], section: before.section},
-				before,
-			))
+			apply(d.refitBlocks(&tunablePool{Pool: &point.Plan.Pools[i], section: before.section}, before))
 		}
 		if startablePool(point, i) == nil {
 			apply(d.repairSettings(settings, i, before))
@@ -233,9 +232,9 @@ func (d *diagnoser) refitBlocks(after, before *tunablePool) []setting {
 	return []setting{newSetting(after.scopedKey(tunable.Blocks), after.Memory.Blocks)}
 }
 
-// repairSettings returns a lower max_num_seqs or a shorter max_model_len with which the i-th pool starts after the
-// settings, or nil. The context still holds every call, and a max_num_seqs that the settings choose stays. original is
-// that pool in the unchanged run.
+// repairSettings returns a lower max_num_seqs or a shorter max_model_len that lets the i-th pool start once settings
+// are applied, or nil if nothing helps. The shorter context still holds every call, and a max_num_seqs in settings is
+// not lowered. original is the same pool in the unchanged run.
 func (d *diagnoser) repairSettings(settings []setting, i int, original *tunablePool) []setting {
 	limits := func(sequences, context int) (list []setting) {
 		if sequences > 0 {
@@ -266,7 +265,7 @@ func (d *diagnoser) repairSettings(settings []setting, i int, original *tunableP
 	return limits(sequences, context)
 }
 
-// mergeSettings returns settings with later ones, which replace those of the same key.
+// mergeSettings returns a copy of settings with overrides appended. An override replaces a setting with the same key.
 func mergeSettings(settings, overrides []setting) []setting {
 	merged := slices.Clone(settings)
 	for _, s := range overrides {
@@ -279,8 +278,8 @@ func mergeSettings(settings, overrides []setting) []setting {
 	return merged
 }
 
-// runTrials runs the trials of some changes on all cores. numEarlier is the number of trials before them, for the
-// progress.
+// runTrials simulates the changes on all cores. numEarlier is the number of trials that have already run, which the
+// progress reports include.
 func (d *diagnoser) runTrials(ctx context.Context, changes []*Change, numEarlier int) error {
 	var mu sync.Mutex
 	done := numEarlier
@@ -307,7 +306,7 @@ func (d *diagnoser) runTrials(ctx context.Context, changes []*Change, numEarlier
 	})
 }
 
-// recordTrial stores the outcome of the change's trial. A change that cannot run on the trace stays untried.
+// recordTrial stores the outcome of the change's trial. If the change cannot run on the trace, hasOutcome stays false.
 func (c *Change) recordTrial(t *study.Trial, target *study.Target) {
 	if t.Status != study.OK || t.Attainment == nil || t.GPUs == nil {
 		return
@@ -323,13 +322,11 @@ func (c *Change) recordTrial(t *study.Trial, target *study.Target) {
 	c.Meets = c.verdict == slo.Met
 }
 
-// rankChanges returns the changes that were tried, the best first. Those that meet the target come first, the fewest
-// GPUs first. At equal GPUs, a change that costs something else comes later, and then the higher attainment wins.
-// The others follow by attainment, and then by cost. Ties keep the order of the candidates.
+// rankChanges returns the changes that have an outcome, the best first. Changes that meet the target lead, ordered by
+// cost and then by attainment. The others follow, ordered by attainment and then by cost. The cost is the number of
+// GPUs; at equal GPUs, a change with a trade-off comes later. Ties keep the order of the candidates.
 func rankChanges(changes []*Change) []*Change {
-	list := slices.DeleteFunc(append([]*Change{}, changes...), func(c *Change) bool {
-		return !c.hasOutcome
-	})
+	list := slices.DeleteFunc(append([]*Change{}, changes...), func(c *Change) bool { return !c.hasOutcome })
 	lastIf := func(cond bool) int {
 		if cond {
 			return 1
@@ -338,14 +335,8 @@ func rankChanges(changes []*Change) []*Change {
 	}
 
 	slices.SortStableFunc(list, func(a, b *Change) int {
-		byAttainment := cmp.Or(
-			cmp.Compare(b.Lowest, a.Lowest),
-			cmp.Compare(b.Attainment, a.Attainment),
-		)
-		byCost := cmp.Or(
-			cmp.Compare(a.GPUs, b.GPUs),
-			lastIf(a.Price != "")-lastIf(b.Price != ""),
-		)
+		byAttainment := cmp.Or(cmp.Compare(b.Lowest, a.Lowest), cmp.Compare(b.Attainment, a.Attainment))
+		byCost := cmp.Or(cmp.Compare(a.GPUs, b.GPUs), lastIf(a.Price != "")-lastIf(b.Price != ""))
 		if a.Meets && b.Meets {
 			return cmp.Or(byCost, byAttainment)
 		}

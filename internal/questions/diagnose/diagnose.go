@@ -28,26 +28,26 @@ import (
 
 // Options control a diagnosis. The zero value is valid.
 type Options struct {
-	Target *metrics.SLA // nil: the run's own
-	SLO    []string     // the values of --slo that gave Target, for the commands that the advice names
-	Attain float64      // the fraction that must meet it; 0: the run's own
+	Target *metrics.SLA // nil means the run's own SLO
+	SLO    []string     // the values of --slo that gave Target; the advised commands repeat them
+	Attain float64      // the fraction that must meet Target; 0 means the run's own value
 	Trace  []string     // the run's trace, if it is not where run.json says
-	Log    trace.Trace  // the log that the run stands for, or nil
+	Log    trace.Trace  // the log from which the run folder was made, or nil
 	// MostCalls, if not 0, is the number of calls above which no change is tried. The trials cost about a dozen
 	// simulations of the run, which a report should not wait for.
 	MostCalls int64
-	// Progress, if set, is called after each trial.
+	// Progress, if set, is called before each round of trials, and after each trial.
 	Progress func(done, all int)
 
-	setupRun *setupRun // nil for a run of the user
+	setupRun *setupRun // set only by [Setup]
 }
 
-// Diagnosis is the result. docs/outputs.md defines the keys.
+// Diagnosis holds the cause of a run's misses, and the changes that were tried. docs/outputs.md defines the JSON keys.
 type Diagnosis struct {
 	*misses.Explanation
 	Target     *metrics.SLA `json:"sla"`
 	Attain     float64      `json:"attain"`
-	Meets      *bool        `json:"meets"` // nil without an SLO, or if the run does not tell
+	Meets      *bool        `json:"meets"` // nil without an SLO, or if the run is inconclusive
 	GPUs       *float64     `json:"gpus"`
 	USDPerHour *float64     `json:"usd_per_hour"`
 
@@ -130,7 +130,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	return d.Diagnosis, err
 }
 
-// setVerdict decides whether the run meets an SLO that the user gave, and opens the text with the reason.
+// setVerdict decides whether the run meets an SLO that the user gave, and puts the reason at the start of d.Text.
 func (d *diagnoser) setVerdict() {
 	if s := d.options.setupRun; d.run.Assumed() || (s != nil && !s.hasSLO) {
 		return
@@ -162,7 +162,8 @@ func (d *diagnoser) setVerdict() {
 	d.Text = human.Join(" ", human.Sentence(opening), d.Text)
 }
 
-// preferSameGPUs opens the text with a change that passes on the run's GPUs, if the cause would suggest buying more.
+// preferSameGPUs starts d.Text with a change that meets the target without more GPUs, if there is one and the cause
+// would otherwise suggest buying more.
 func (d *diagnoser) preferSameGPUs() {
 	suggestsMore := *d.Cause == misses.Load || *d.Cause == misses.Burst
 	if !suggestsMore || d.baselineMeets || d.GPUs == nil {
@@ -170,9 +171,7 @@ func (d *diagnoser) preferSameGPUs() {
 	}
 
 	changes := slices.Concat(d.Changes, d.Pairs)
-	i := slices.IndexFunc(changes, func(c *Change) bool {
-		return c.Meets && c.GPUs <= *d.GPUs
-	})
+	i := slices.IndexFunc(changes, func(c *Change) bool { return c.Meets && c.GPUs <= *d.GPUs })
 	if i >= 0 {
 		d.Text = fmt.Sprintf("The SLO can be met without more GPUs, with %s. As the fleet is now, %s",
 			changes[i].Flags, d.Text)
@@ -209,7 +208,8 @@ func (d *diagnoser) addNote(format string, args ...any) {
 func (d *diagnoser) findCause(ctx context.Context) error {
 	storedRun := d.run
 
-	// Without a miss, no evidence is needed. Limits on whole tasks are only checked below.
+	// Without a miss, no evidence is needed. With limits on whole tasks, the misses are not known until JudgeTasks has
+	// run.
 	if !storedRun.Target.BoundsTasks() && !storedRun.AnyMissed() {
 		d.Explanation = storedRun.Explain(nil)
 		d.addVerdictNotes()
@@ -244,7 +244,7 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 	return nil
 }
 
-// addVerdictNotes adds the notes that qualify the verdict.
+// addVerdictNotes notes what limits the diagnosis: missing times, a log's lack of settings, or an interrupted run.
 func (d *diagnoser) addVerdictNotes() {
 	if n := d.run.Unjudged(); n > 0 && !d.run.Assumed() {
 		d.addNote("The log lacks a time that the SLO limits for %s, so that part of the SLO is not judged there.",
@@ -282,8 +282,8 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.PlayedWorkload, 
 	return played, err
 }
 
-// loadConfig resolves the run's configuration with the diagnosis's target in place of its own, and passes the
-// limits of each pool to the checks for causes. If the run cannot be repeated, d.runPoint stays nil.
+// loadConfig resolves the run's configuration with d.Target in place of the run's SLO, and passes the limits of each
+// pool to the checks for causes. If the run cannot be repeated, d.runPoint stays nil.
 func (d *diagnoser) loadConfig() {
 	if d.run.Info.Policy != nil {
 		d.addNote("No change was tried, because that needs the run's policy program. To try one, add it to: reprise simulate %s --policy COMMAND",
@@ -364,8 +364,8 @@ func (d *diagnoser) findRepeats(played *run.PlayedWorkload) error {
 	return err
 }
 
-// helpfulChanges returns the changes that attain at least 0.1 points more than the run, or meet a target that it
-// missed.
+// helpfulChanges returns the changes that attain at least 0.1 percentage points more than the unchanged run, or meet a
+// target that the run missed.
 func (d *Diagnosis) helpfulChanges(changes []*Change) []*Change {
 	const minGain = 0.001
 	return slices.DeleteFunc(slices.Clone(changes), func(c *Change) bool {

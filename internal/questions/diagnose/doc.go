@@ -32,7 +32,7 @@
 //
 // Return a candidate from a method of tunablePool if it sets keys of one pool, or from a method of diagnoser if all
 // pools share its keys, and call that method in diagnoser.candidates. If the change costs anything besides GPUs, say so
-// with withTradeoff. If it aims at a cause, add the end of its first key to remedyKeySuffixes, so that pairs can use
-// it. The repair, the trial and the flags need no edit. A new cause starts as a test in package misses, and gets a run
-// in planted_test.go.
+// with withTradeoff. If it addresses a cause, add the suffix of its first key to remedyKeySuffixes, so that pairs can
+// use the change. The repair, the trial and the flags need no edit. A new cause starts as a test in package misses, and
+// gets a run in planted_test.go.
 package diagnose

@@ -27,7 +27,7 @@ type Limits struct {
 	Text      string          `json:"text"`
 	E2E       *misses.Latency `json:"e2e"`
 	Unchanged *Change         `json:"unchanged"`
-	Changes   []*Change       `json:"changes"` // those that help, the best on the same GPUs first
+	Changes   []*Change       `json:"changes"` // the changes that help; first the fastest that needs no more GPUs
 }
 
 // Outcome holds the main metrics of a change's trial, under their keys in summary.json.
@@ -50,8 +50,8 @@ func outcomeOf(summary json.RawMessage) Outcome {
 	return s.Outcome
 }
 
-// Setup simulates a configuration on a trace, and diagnoses that run. Without a target, it asks why requests take
-// longer than two thirds of their median.
+// Setup simulates a configuration on a trace, and diagnoses that run. Without a target, a request counts as a miss if
+// it takes longer than two thirds of the median E2E latency.
 func Setup(ctx context.Context, base *config.Base, t trace.Trace, opts Options) (*Diagnosis, error) {
 	const medianFraction = 2.0 / 3
 	point, err := base.Resolve()
@@ -77,9 +77,7 @@ func Setup(ctx context.Context, base *config.Base, t trace.Trace, opts Options) 
 	}
 
 	opts.setupRun = &setupRun{base: base, trace: t, hasSLO: opts.Target != nil}
-	opts.Target = cmp.Or(opts.Target, &metrics.SLA{
-		E2EMs: new(medianFraction * result.Summary.Latencies.E2E.Median),
-	})
+	opts.Target = cmp.Or(opts.Target, &metrics.SLA{E2EMs: new(medianFraction * result.Summary.Latencies.E2E.Median)})
 	d, err := Run(ctx, result.Dir, opts)
 	if d != nil {
 		d.runDir = ""
@@ -96,8 +94,8 @@ type setupRun struct {
 	hasSLO bool
 }
 
-// Limits summarizes the diagnosis of a [Setup] without a target. A change helps if it loses no request, and shortens
-// the mean E2E by 5 %.
+// Limits summarizes the diagnosis of a [Setup] without a target. A change helps if it loses or clips no more requests
+// than the unchanged run, and shortens the mean E2E by more than 5 %.
 func (d *Diagnosis) Limits() *Limits {
 	const maxE2ERatio = 0.95
 	limits := &Limits{
@@ -127,10 +125,7 @@ func (d *Diagnosis) Limits() *Limits {
 	// Changes that need no more GPUs than the unchanged run count as equally cheap.
 	slices.SortStableFunc(limits.Changes, func(a, b *Change) int {
 		return cmp.Or(
-			cmp.Compare(
-				max(a.GPUs, d.unchangedTrial.GPUs),
-				max(b.GPUs, d.unchangedTrial.GPUs),
-			),
+			cmp.Compare(max(a.GPUs, d.unchangedTrial.GPUs), max(b.GPUs, d.unchangedTrial.GPUs)),
 			cmp.Compare(a.E2EMs, b.E2EMs),
 		)
 	})

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// remedyKeySuffixes lists, for each cause, the endings of the keys that may remove it. A cause without a row needs more
-// instances.
+// remedyKeySuffixes lists, for each cause, the suffixes of the keys that may remove the cause. For a cause without an
+// entry, the remedy is more instances.
 var remedyKeySuffixes = map[misses.Cause][]string{
 	misses.Lost:         {"max_model_len", "num_gpu_blocks", "max_total_tokens", "enable_chunked_prefill"},
 	misses.SlowTransfer: {"gbps", "kv_cache_dtype"},
@@ -40,9 +40,9 @@ func (c *candidate) addresses(r *misses.Reason) bool {
 		})
 }
 
-// pairCandidates returns up to eight combinations of two changes. It draws on the best remedy for each cause, and then
-// on the four most helpful changes. A remedy counts even if it gained nothing by itself, because with two causes it may
-// help only once the other is removed. Pairs that set a key twice are left out.
+// pairCandidates returns up to eight combinations of two changes. It chooses from the best remedy for each cause, and
+// then from the four most helpful changes. A remedy counts even if it gained nothing by itself, because with two causes
+// it may help only once the other cause is removed. Pairs that set a key twice are left out.
 func (d *diagnoser) pairCandidates() (pairs []candidate) {
 	const numMostHelpful, maxPairs = 4, 8
 	var chosen []*Change

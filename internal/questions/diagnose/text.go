@@ -14,7 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// maxShownChanges is the largest number of changes in a table.
+// maxShownChanges is the largest number of single changes in a diagnosis's table. The table of pairs has up to one
+// fewer, and the table of [Limits] up to one more.
 const maxShownChanges = 3
 
 // Table lists the best single changes, or the best pairs.
@@ -24,14 +25,14 @@ type Table struct {
 	Notes []string
 }
 
-// Row is a change, with a cell for each head after the first.
+// Row is a change, with a cell for each column after the first, which shows the change's flags.
 type Row struct {
 	*Change
 	Cells []string
 }
 
 // Tables returns the three best helpful changes, and the two best pairs if they do better. If any pair meets the
-// target, only such pairs are shown. Otherwise a pair must attain a point more than the best single change.
+// target, only such pairs are shown. Otherwise a pair must attain a percentage point more than the best single change.
 func (d *Diagnosis) Tables() (tables []Table) {
 	if best := d.helpfulChanges(d.Changes); len(best) > 0 {
 		t := d.table("one change", best[:min(len(best), maxShownChanges)])
@@ -76,10 +77,8 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		} else if c.verdict == slo.Unreached {
 			meets = "load not reached"
 		}
-		table.Rows = append(table.Rows, Row{
-			c,
-			append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)), meets),
-		})
+		table.Rows = append(table.Rows,
+			Row{c, append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)), meets)})
 	}
 
 	// Explain a row that says "no" although its attainment is high enough.
@@ -91,8 +90,8 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 	return table
 }
 
-// Advice says what to do next, and with which command. The command names the run as dir. Both results are "" if no
-// change was tried.
+// Advice says what to do next, and with which command. dir is the run's path in the command. Both results are "" if no
+// change was tried, if the diagnosis was interrupted, or if dir is "".
 func (d *Diagnosis) Advice(dir string) (text, command string) {
 	inputs := shell.Quote(dir) + d.inputFlags
 	searchCommand := "reprise recommend " + inputs + d.attainFlag
@@ -112,8 +111,7 @@ func (d *Diagnosis) Advice(dir string) (text, command string) {
 	case *d.Cause == misses.Tools:
 		return "No change meets the SLO: relax it, or shorten the tools and think times.", ""
 	case len(d.helpfulChanges(d.Changes)) == 0:
-		return fmt.Sprintf("None of %s helps. To search further:",
-			human.Plural(len(d.Changes), "change")), searchCommand
+		return fmt.Sprintf("None of %s helps. To search further:", human.Plural(len(d.Changes), "change")), searchCommand
 	}
 	return "No single change meets the SLO. To search further:", searchCommand
 }
@@ -164,7 +162,7 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 	return err
 }
 
-// lines lays the table out. Flags that leave no room for the numbers go on a line above them.
+// lines renders the table for a screen width. Flags that leave no room for a row's numbers go on a line above the row.
 func (t *Table) lines(width int) (lines []string) {
 	flagsWidth := width
 	for _, head := range t.Head[1:] {

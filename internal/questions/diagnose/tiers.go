@@ -8,12 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// linkSpeedup is how many times as fast a slow link or cache tier becomes in a change.
+// linkSpeedup is the factor by which a change speeds up a slow link or cache tier.
 const linkSpeedup = 4
 
-// tierCandidates changes the cache tiers below the GPUs, which all pools share. It adds host memory of three times the
-// KV cache, or doubles what there is, and moves stores into the background. If a slow tier is a cause, it also tries
-// that tier four times as fast, and the fleet without it.
+// tierCandidates changes the cache tiers below the GPUs, which all pools share. It adds a host cache of three times the
+// KV cache, or doubles an existing one, and moves writes to that cache into the background. If a slow tier is a cause,
+// it also tries the tiers four times as fast, and the fleet without each of them.
 func (d *diagnoser) tierCandidates() (list []candidate) {
 	const section = "cluster.cache."
 	plan := d.runPoint.Plan
@@ -49,9 +49,7 @@ func (d *diagnoser) tierCandidates() (list []candidate) {
 		list = append(list, newCandidate(newSetting(section+sizeKey, 0)))
 	}
 	if gbps := float64(cache.L1GBps); cache.Host() &&
-		!plan.DerivesHostGBps &&
-		!math.IsInf(gbps, 1) &&
-		withinHostBandwidth(plan, linkSpeedup*gbps) {
+		!plan.DerivesHostGBps && !math.IsInf(gbps, 1) && withinHostBandwidth(plan, linkSpeedup*gbps) {
 		list = append(list, newCandidate(newSetting(section+"l1_gbps", linkSpeedup*gbps)).
 			withTradeoff("a CPU offload cache that loads four times as fast"))
 	}
@@ -63,7 +61,8 @@ func (d *diagnoser) tierCandidates() (list []candidate) {
 	return list
 }
 
-// storeCandidates doubles the shared store if the cache is a cause, and speeds it up or removes it if a slow tier is.
+// storeCandidates doubles the shared store if cache misses are a cause. If a slow tier is a cause, it tries a faster
+// store, and no store.
 func (d *diagnoser) storeCandidates() (list []candidate) {
 	const section = "cluster.cache.storage"
 	store := d.runPoint.Plan.Cache.Store
@@ -109,13 +108,15 @@ func (d *diagnoser) storeCandidates() (list []candidate) {
 	return append(list, newCandidate(newSetting(section, "null")))
 }
 
-// withinHostBandwidth reports whether the GPUs of every rank can read host memory at a rate, in GB/s.
+// withinHostBandwidth reports whether every pool's ranks can read host memory at gbps GB/s. An unknown bandwidth sets
+// no limit.
 func withinHostBandwidth(plan *run.Plan, gbps float64) bool {
 	return !slices.ContainsFunc(plan.Pools, func(p run.Pool) bool {
 		return p.HostGBps() > 0 && gbps > p.HostGBps()
 	})
 }
 
+// storesInPass reports whether writing KV to the host cache lengthens the forward passes of any pool.
 func storesInPass(plan *run.Plan) bool {
 	for i := range plan.Pools {
 		if plan.Pools[i].StoreMs(plan) > 0 {

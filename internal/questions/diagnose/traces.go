@@ -120,7 +120,8 @@ func (d *diagnoser) openStored() (trace.Trace, error) {
 	return base.OpenTrace()
 }
 
-// findFileIn returns the path of a regular file in the first of some folders that has it, or nil.
+// findFileIn looks in dirs, in order, for a regular file with the same base name as name. It returns the first match as
+// a list of one path, or nil.
 func findFileIn(name string, dirs ...string) []string {
 	for _, dir := range dirs {
 		path := filepath.Join(dir, filepath.Base(name))

@@ -19,9 +19,11 @@ type Alternative struct {
 	Setting string `json:"setting"` // as --set takes it
 	Speed   *Speed `json:"speed"`   // under the load of [Check.Focus]
 
-	servers     *measuredFleet
+	servers *measuredFleet
+
+	// misfit is the weighted sum of how far the metrics are off, over all loads. Lower is better.
 	misfit      float64
-	imageTokens int // of an image that it adds to each request of the loads that are not normal
+	imageTokens int // tokens of the image that is added to each request of the abnormal loads, or 0
 }
 
 // olderPresets lists the values of latency.engine for the slower, older versions of each engine.
@@ -31,8 +33,8 @@ var olderPresets = map[string][]string{
 	"trtllm": {"trtllm-1.0"},
 }
 
-// alternativeConfigs returns the configurations that are easily mistaken for the user's, and the usual reasons for a
-// slow server. Fits and checks both try them. An engine's log has no loads.
+// alternativeConfigs returns the configurations that are easily mistaken for the user's, and those that often explain a
+// slow server. Both fits and checks try these configurations. loads is nil for an engine's log.
 func (f *measuredFleet) alternativeConfigs(loads []*measurement.Load) []similarConfig {
 	engine := &f.plan.Pools[0].Engine
 	configs := append(f.nearbyConfigs(), similarConfig{
@@ -67,8 +69,9 @@ func assumesHits(loads []*measurement.Load) bool {
 	return shares && !slices.ContainsFunc(loads, func(l *measurement.Load) bool { return l.Cached > 0 })
 }
 
-// suggestAlternatives gives a fit the explanations of a [Check] for what a factor cannot show: images, and a TTFT that
-// stays off. Prompts of equal length that miss the cache pass for time outside the engine, so that is checked too.
+// suggestAlternatives runs a [Check] for problems that a factor cannot explain: unstated images, and a TTFT that stays
+// off. It adds the check's explanation to the outcome. It also runs the check if cache hits are only assumed and the
+// time per request is high, because prompts of equal length that miss the cache look like time outside the engine.
 func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 	ttftIsSuspect := outcome.Findings.Has("ttft_unexplained") ||
 		(assumesHits(f.loads) && f.params.requestMs > usualScatterMs)
@@ -100,9 +103,9 @@ func (f *fitter) suggestAlternatives(ctx context.Context, outcome *Outcome) {
 	outcome.Findings = append(leadingFindings, outcome.Findings...)
 }
 
-// findAlternatives tries configs, and the batch limits and images that the loads suggest. Of the values of
-// max_num_seqs, it keeps the closest. A slower host for images comes first, because that time is only assumed, whereas
-// the others contradict the user's configuration.
+// findAlternatives fills c.Alternatives, the closest match first. It tries configs, and the batch limits and images
+// that the loads suggest. Of the values of max_num_seqs, it keeps the closest. A slower host for images goes before all
+// others, because the host time is only assumed, whereas the others contradict the user's configuration.
 func (c *Check) findAlternatives(ctx context.Context, configs []similarConfig) {
 	limits := c.matchingAlternatives(ctx, c.batchLimitConfigs())
 	c.Alternatives = append(append(c.Alternatives, limits[:min(1, len(limits))]...),
@@ -115,7 +118,8 @@ func (c *Check) findAlternatives(ctx context.Context, configs []similarConfig) {
 func byMisfit(a, b Alternative) int { return cmp.Compare(a.misfit, b.misfit) }
 
 // batchLimitConfigs returns the values of max_num_seqs to try. A limit that makes requests queue lies a little above
-// the number that were decoded at once. People choose round numbers, and no measurement tells 32 from 33.
+// the mean number of requests that were decoded at once. Only round values are tried, because people choose those, and
+// no measurement can distinguish 32 from 33.
 func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 	pool := &c.servers.plan.Pools[0]
 	decodingPerRank := c.Focus().Decoding() / float64(pool.Instances*max(1, pool.Engine.DPSize))
@@ -139,7 +143,7 @@ func (c *Check) batchLimitConfigs() (configs []similarConfig) {
 	return configs
 }
 
-// matchingAlternatives returns the configurations that fit every load, the closest first.
+// matchingAlternatives returns the configurations that explain every load, the closest first.
 func (c *Check) matchingAlternatives(ctx context.Context, configs []similarConfig) (alternatives []Alternative) {
 	for _, similar := range configs {
 		other, err := c.servers.withSettings(similar.assignment())
@@ -159,12 +163,12 @@ func (c *Check) matchingAlternatives(ctx context.Context, configs []similarConfi
 	return alternatives
 }
 
-// evaluate reports whether the alternative explains every load, and adds up in a.misfit how far the metrics are off. A
-// wider range alone is no better fit, so an alternative that is to explain a speed must also predict it within 30 %,
-// and better than the user's configuration.
+// evaluate simulates the alternative, sets a.misfit and a.Speed, and returns true if the alternative explains every
+// load. A wider range alone is no better fit, so unless the batch size is in question, the alternative must also
+// predict the primary latency within 30 %, and for the load of [Check.Focus] better than the user's configuration does.
 func (a *Alternative) evaluate(ctx context.Context, c *Check) bool {
 	const maxRatio, minGain = 1.3, 1.05
-	const batchWeight = 4 // the throughput tells the batch size best
+	const batchWeight = 4 // the throughput is the best evidence of the batch size
 	for _, original := range slices.Backward(c.Loads) {
 		load := original.Load
 		if a.imageTokens > 0 && !original.Normal {
@@ -190,14 +194,14 @@ func (a *Alternative) evaluate(ctx context.Context, c *Check) bool {
 		noCloser := original == c.Focus() &&
 			minGain*symmetricRatio(ratio) > symmetricRatio(originalPrimary.Measured/originalPrimary.Expected)
 
-		// If the batch is in doubt, the alternative is to explain that, and need not explain the speed.
+		// If the batch size seems wrong, the alternative only has to explain the batch size, and not the speed.
 		mustExplainSpeed := !c.Focus().batchSizeDiffers()
 		missesSpeed := noCloser || deviatesBeyond(ratio, maxRatio)
 		if tooLate || (mustExplainSpeed && missesSpeed) {
 			return false
 		}
 
-		// The other metrics count as far as the speed of the passes leaves them unexplained.
+		// The other metrics add only the part of their error that the speed of the passes does not explain.
 		a.misfit += symmetricRatio(ratio)
 		if speed.TTFT != nil {
 			a.misfit += float64(ttftWeight * symmetricRatio(speed.TTFT.Measured/speed.TTFT.Expected/ratio))

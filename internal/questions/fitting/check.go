@@ -20,12 +20,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Check compares measurements with the servers that the user describes. Unlike a fit, it refuses no speed.
+// Check compares measurements with the servers that the user describes. Unlike a fit, it gives a result however far off
+// the measured speed is.
 type Check struct {
 	Normal bool     `json:"normal"` // at every load
-	Server string   `json:"server"` // as its configuration was understood
+	Server string   `json:"server"` // describes the configuration as it was understood
 	Loads  []*Speed `json:"loads"`
-	// Alternatives are the other configurations under which every metric is within its range, the likeliest first.
+	// Alternatives are the other configurations under which the measurements would be normal, the likeliest first.
 	Alternatives []Alternative    `json:"alternatives"`
 	Findings     metrics.Findings `json:"findings"`
 
@@ -41,7 +42,8 @@ func CheckSpeed(ctx context.Context, base *config.Base, paths []string, pace mea
 	return prepared.servers.checkLoads(ctx, prepared.loads, prepared.Findings)
 }
 
-// checkLoads compares loads with their simulations on the servers. findings are those of the loads' files.
+// checkLoads compares loads with their simulations on the servers. The result starts with findings, which come from
+// reading the loads' files.
 func (f *measuredFleet) checkLoads(
 	ctx context.Context, loads []*measurement.Load, findings metrics.Findings,
 ) (*Check, error) {
@@ -69,7 +71,7 @@ func (f *measuredFleet) checkLoads(
 	return check, ctx.Err()
 }
 
-// addLoadFindings adds the findings that limit the verdict on a load.
+// addLoadFindings adds the caveats to the verdict on a load.
 func (c *Check) addLoadFindings(speed *Speed) {
 	load := speed.Load
 	c.servers.compareServer(load, &c.Findings)
@@ -100,17 +102,17 @@ var (
 				Remedy("Measure requests with several output tokens.")
 )
 
-// passRange returns the factors on the predicted passes that real servers have under a load.
+// passRange returns the range of real servers' pass times under a load, as multiples of the predicted time.
 func (f *measuredFleet) passRange(l *measurement.Load) (r calibration.Range, ok bool) {
 	return run.RangeOf(f.plan, calibration.TPOT, int64(l.Figures.InputTokens), l.HasImages())
 }
 
-// speedAt simulates a load. The range of TPOT is that of published runs. Queues amplify a small change of speed, so
-// the other ranges also cover simulations whose passes are at either end of that range, in each sample of arrivals.
+// speedAt simulates a load, and compares each measured metric with its expected range. The range of TPOT comes from
+// published runs. Queues amplify a small change of speed, so the other ranges also cover simulations with passes at
+// either end of the TPOT range. The range of TTFT does so for each sample of arrivals.
 func (f *measuredFleet) speedAt(ctx context.Context, load *measurement.Load) (*Speed, error) {
 	passRange, hasRange := f.passRange(load)
-	ttftRange, _ := run.RangeOf(
-		f.plan, calibration.TTFT, int64(load.Figures.InputTokens), load.HasImages())
+	ttftRange, _ := run.RangeOf(f.plan, calibration.TTFT, int64(load.Figures.InputTokens), load.HasImages())
 	if !hasRange {
 		return nil, errNoRange
 	}
@@ -144,25 +146,21 @@ func (f *measuredFleet) speedAt(ctx context.Context, load *measurement.Load) (*S
 	)
 	speed.TTFT = newExpectation(load.Medians.TTFTMs, expected.TTFTMs, slices.Min(ttftsMs), slices.Max(ttftsMs))
 	if primaryMetric(load).name == tpot.name {
-		speed.TPOT = newExpectation(
-			load.Medians.TPOTMs,
-			expected.TPOTMs,
-			passRange.Low*expected.TPOTMs,
-			passRange.High*expected.TPOTMs,
-		)
+		speed.TPOT = newExpectation(load.Medians.TPOTMs, expected.TPOTMs,
+			passRange.Low*expected.TPOTMs, passRange.High*expected.TPOTMs)
 	} else {
 		speed.E2E = newExpectation(load.Medians.E2EMs, expected.E2EMs,
 			fast.medians.E2EMs, slow.medians.E2EMs+usualScatterMs)
 	}
 
-	// A benchmark with a request rate sampled other arrivals than the simulation, so its throughput gets more slack,
-	// the fewer requests it has.
+	// A benchmark with a request rate had different random arrivals from the simulation, so its throughput gets more
+	// slack. The slack shrinks as the number of requests grows.
 	slack := 1 + searchTolerance
 	if hasRandomArrivals := load.Parts[0].Arrival.Rate != nil; hasRandomArrivals {
 		slack = 1 + 2/math.Sqrt(float64(load.Measured))
 	}
-	speed.Throughput = newExpectation(
-		load.Figures.OutputRate, usual.outputRate, slow.outputRate/slack, fast.outputRate*slack)
+	speed.Throughput = newExpectation(load.Figures.OutputRate, usual.outputRate,
+		slow.outputRate/slack, fast.outputRate*slack)
 
 	_, primary := speed.Primary()
 	if primary == nil {
@@ -173,7 +171,7 @@ func (f *measuredFleet) speedAt(ctx context.Context, load *measurement.Load) (*S
 	return speed, nil
 }
 
-// Focus returns the load that tells most: the heaviest of those that are not normal, or else of all.
+// Focus returns the most informative load: the heaviest one that is not normal, or the heaviest if all are normal.
 func (c *Check) Focus() *Speed {
 	for _, s := range slices.Backward(c.Loads) {
 		if !s.Normal {
@@ -190,8 +188,9 @@ type Likeness struct {
 	With  string // how it differs from the user's configuration, or ""
 }
 
-// Likeness returns the described servers under the load of [Check.Focus], with passes as fast as measured. No
-// speed explains a queue, so that takes the closest alternative. Without one, and for a stalled run, the result is nil.
+// Likeness returns the configured servers under the load of [Check.Focus], with passes as fast as measured. A change of
+// speed cannot account for another batch size or for unstated images, so in these cases it uses the first alternative.
+// It returns nil for a stalled run, and for a queue that neither an alternative nor the matched speed reproduces.
 func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	focus := c.Focus()
 	if focus.Stalled {
@@ -237,21 +236,20 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 		likeness.With = human.Join(" and ", likeness.With, "one of its instances")
 	}
 	if drafts := f.speculativeConfig(); drafts != nil &&
-		acceptanceLength(drafts, load.Drafts) > 0 &&
-		len(f.plan.Pools) == 1 {
+		acceptanceLength(drafts, load.Drafts) > 0 && len(f.plan.Pools) == 1 {
 		assign("engine.speculative.acceptance",
 			withAcceptance(f.plan.Pools, load.Drafts)[0].Engine.Speculative.Acceptance.Rates)
 	}
 
 	var err error
-	likeness.Base, err = f.baseConfig.Without(
-		"trace", "arrival", "limits", "metrics", "output", "sla", "cluster.faults").
+	likeness.Base, err = f.baseConfig.
+		Without("trace", "arrival", "limits", "metrics", "output", "sla", "cluster.faults").
 		With(assignments...)
 	return likeness, err
 }
 
-// matchLoad moves the factor until the one load has its measured TPOT. With prefillToo, a long TTFT that then stays
-// off without a queue gives prefill a speed of its own.
+// matchLoad adjusts the factor so that the fitter's single load matches its measured primary metric. If prefillToo is
+// set, and a long TTFT still differs although the simulation has little queueing, prefill gets a separate speed.
 func (f *fitter) matchLoad(ctx context.Context, prefillToo bool) (err error) {
 	if err := f.moveTo(ctx, onlyFactor(1)); err != nil {
 		return err
@@ -271,11 +269,8 @@ func (f *fitter) matchLoad(ctx context.Context, prefillToo bool) (err error) {
 
 	// Speed up decode by the TTFT's ratio. Matching the TPOT again then scales the factor by about that ratio, so that
 	// only prefill changes.
-	f.measuredFleet, err = f.withSettings(keys.Assign(
-		"the measurement",
-		"latency.decode_speedup",
-		fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup),
-	))
+	f.measuredFleet, err = f.withSettings(keys.Assign("the measurement", "latency.decode_speedup",
+		fmt.Sprint(ratio*f.plan.Pools[0].Latency.DecodeSpeedup)))
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 // Outcome is a fitted correction.
 type Outcome struct {
 	Card     *fit.Card
-	Findings metrics.Findings // those of the card
+	Findings metrics.Findings // also stored in Card
 	Loads    []*measurement.Load
 	HeldOut  []fit.PointCard // the loads that only check the fit
 	// RandomRouting is set if a load was simulated with the experts that random token ids choose.
@@ -26,7 +26,7 @@ type Outcome struct {
 	Refusal error
 }
 
-// Solve fits the correction. An error other than that of ctx means that the configuration is wrong.
+// Solve fits the correction. Any error other than ctx's means that the configuration is wrong.
 func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	f := &fitter{measuredFleet: c.servers, loads: c.loads}
 	uncorrected, err := f.simulate(ctx, onlyFactor(1))
@@ -63,7 +63,7 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 // parameters are the values that a correction fits.
 type parameters struct {
 	factor    float64 // on the time of all forward passes
-	requestMs float64 // replaces the configured time per request, with its tokenizing; NaN keeps that
+	requestMs float64 // replaces the configured time per request, including tokenizing; NaN keeps the configured time
 	tokenUs   float64 // if not 0, tokenizing takes this long per prompt token, in addition to requestMs
 	terms     terms.Terms
 }
@@ -78,7 +78,7 @@ func (p parameters) withFactor(factor float64) parameters {
 	return p
 }
 
-// withFront replaces the times in front of the engine.
+// withFront returns a copy with other times in front of the engine.
 func (p parameters) withFront(requestMs, tokenUs float64) parameters {
 	p.requestMs, p.tokenUs = requestMs, tokenUs
 	return p
@@ -92,24 +92,24 @@ const (
 	// ttftWeight makes errors of TTFT count half, because TTFT depends on more things that the configuration may
 	// lack, such as cached prefixes. Equal weights raise the error of TPOT at other loads by two thirds.
 	ttftWeight = 0.5
-	// maxTTFTError is the relative error of the median TTFT beyond which it has a cause that the two parameters do
-	// not describe. Such a TTFT is left out of the fit, and gets a finding.
+	// maxTTFTError is the largest relative error of the median TTFT that the two parameters are trusted to explain. A
+	// TTFT that is further off has some other cause, so it is left out of the fit, and gets a finding.
 	maxTTFTError = 0.3
 	// requestUnitMs is the unit in which the solver and the card count the time per request.
 	requestUnitMs = 10
-	// usualScatterMs is how much TTFTs vary about their simulation just by waiting for a running pass.
+	// usualScatterMs is how much TTFTs differ from their simulation just by waiting for a running pass.
 	usualScatterMs = 50
-	// maxFrontMs is the time per request above which a summary, whose medians cannot tell a queue from a
-	// gateway, is taken to show a queue.
+	// maxFrontMs is the longest time per request that is accepted from a summary. Medians cannot distinguish a queue
+	// from a gateway, so a longer time is assumed to be a queue.
 	maxFrontMs = 500
 )
 
-// fitter is a running fit.
+// fitter holds the state of a fit in progress.
 type fitter struct {
 	*measuredFleet
 	loads []*measurement.Load
 
-	params         parameters      // where the search stands
+	params         parameters      // the current point of the search
 	simulatedLoads []simulatedLoad // each load, simulated with params
 
 	usesTTFT       []bool // for each load, whether its TTFT counts in the fit
@@ -124,13 +124,13 @@ type fitter struct {
 // isSummary reports whether a load has only a benchmark's medians or means, and no times of single requests.
 func isSummary(load *measurement.Load) bool { return load.Times == nil }
 
-// simulate runs all loads.
+// simulate runs all loads with params. Unlike moveTo, it leaves the current point of the search unchanged.
 func (f *fitter) simulate(ctx context.Context, params parameters) ([]simulatedLoad, error) {
 	f.numRuns++
 	return f.simulateLoads(ctx, f.loads, params)
 }
 
-// moveTo sets f.params, and simulates f.simulatedLoads with them.
+// moveTo makes params the current point of the search, and stores their simulation in f.simulatedLoads.
 func (f *fitter) moveTo(ctx context.Context, params parameters) (err error) {
 	f.params = params
 	f.simulatedLoads, err = f.simulate(ctx, params)
@@ -181,9 +181,9 @@ var (
 	ttft = metric{"TTFT", func(t measurement.Times) float64 { return t.TTFTMs }}
 )
 
-// primaryMetric returns the metric to which the factor is fitted. That is TPOT, which tells most about the time of
-// a pass, if a quarter of the load's requests have it. Otherwise it is the total latency on the same condition,
-// and last the TTFT, with which nothing checks the time of output tokens.
+// primaryMetric returns the metric to which the factor is fitted. It prefers TPOT, which best reflects the time of a
+// pass, and then the total latency. At least a quarter of the load's requests must have the metric. The last resort is
+// TTFT, which leaves the time of output tokens unchecked.
 func primaryMetric(load *measurement.Load) metric {
 	for _, m := range []metric{tpot, e2e} {
 		timedRequests := 0
@@ -204,7 +204,7 @@ func (f *fitter) measuredOverSimulated(i int, m metric) float64 {
 	return m.valueMs(f.loads[i].Medians) / m.valueMs(f.simulatedLoads[i].medians)
 }
 
-// meanRatio returns the measured over the simulated primary metric, averaged over the loads.
+// meanRatio returns the ratio of the measured to the simulated primary metric, averaged over the loads.
 func (f *fitter) meanRatio() (mean float64) {
 	for i, load := range f.loads {
 		mean += f.measuredOverSimulated(i, primaryMetric(load)) / float64(len(f.loads))
@@ -212,9 +212,10 @@ func (f *fitter) meanRatio() (mean float64) {
 	return mean
 }
 
-// searchFactor moves the factor until the primary metrics match within the tolerance. They grow about in
-// proportion to the factor or faster, so multiplying it by the ratio usually overshoots. Once one probe is too
-// fast and another too slow, the search interpolates between them (regula falsi).
+// searchFactor adjusts the factor, in at most searchRounds steps, so that the primary metrics match on average within
+// the tolerance. The metrics grow about in proportion to the factor or faster, so multiplying the factor by their ratio
+// usually overshoots. Once one probe is too fast and another too slow, the search interpolates between the two (regula
+// falsi).
 func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 	type probe struct{ factor, ratio float64 }
 	var tooFast, tooSlow probe // zero until such a probe is found
@@ -251,9 +252,9 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 	return nil
 }
 
-// estimateRequestTime sets the time per request to the mean residual TTFT of the loads that reveal it, and decides
-// for each load whether its TTFT counts in the fit. It returns an upper bound for that time, or 0 if only the
-// factor is fitted, because no load reveals the time and has a TTFT that counts.
+// estimateRequestTime sets the time per request to the mean residual TTFT of the loads that reveal this time, and
+// decides for each load whether its TTFT counts in the fit. It returns an upper bound for the time per request. If none
+// of the revealing loads has a TTFT that counts, it returns 0, which means that only the factor is fitted.
 func (f *fitter) estimateRequestTime(ctx context.Context) (maxRequestMs float64, err error) {
 	revealingLoads, err := f.classifyTTFTs(ctx)
 	if err != nil {
@@ -286,10 +287,10 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (maxRequestMs float64,
 }
 
 // classifyTTFTs sets f.usesTTFT and f.ambiguousLoads, and returns the indexes of the loads that reveal the time per
-// request. It returns none if the user has set that time. A load does not reveal it in these cases:
+// request. It returns none if the user has set that time. A load does not reveal the time in these cases:
 //   - It has no usable TTFT, as when its answers were not streamed.
 //   - Its requests mostly queued, so that the time is lost in the wait.
-//   - Its residual is not about constant: it scatters by more than half a second, or than both itself and 50 ms.
+//   - Its residual is noisy: the scatter exceeds half a second, or exceeds both the residual and 50 ms.
 //   - It is a summary whose residual exceeds half a second, or is ambiguous: see [fitter.isAmbiguous].
 func (f *fitter) classifyTTFTs(ctx context.Context) (revealingLoads []int, err error) {
 	for i, load := range f.loads {
@@ -330,9 +331,10 @@ func (f *fitter) excludeUnexplainedTTFTs() {
 	}
 }
 
-// isAmbiguous reports whether a load is a summary that cannot tell the time per request from a wait for other prompts.
-// That wait depends on the drawn requests. In a closed loop it also depends on the spread of the outputs, and on the
-// time per request itself. It may vary with these by 20 ms, or by a third of the least residual if that is more.
+// isAmbiguous reports whether the i-th load is a summary in which the time per request cannot be separated from the
+// wait for other prompts. That wait depends on which requests were sampled. In a closed loop it also depends on the
+// spread of the output lengths, and on the time per request itself. The load is ambiguous if these change the wait by
+// more than 20 ms, and by more than a third of the smallest residual.
 func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 	const toleratedMs = 20
 	load, simulated := f.loads[i], &f.simulatedLoads[i]
@@ -357,8 +359,8 @@ func (f *fitter) isAmbiguous(ctx context.Context, i int) (bool, error) {
 	return !hasOtherCause && (chanceMs > limitMs || longestMs-shortestMs > limitMs), err
 }
 
-// residualMs returns a load's measured TTFT minus its simulated time in the engine. It compares the lower
-// quartiles, which have waited less. A summary has only medians.
+// residualMs returns a load's measured TTFT minus its simulated time in the engine. It compares the lower quartiles,
+// which include less waiting. For a summary it compares the medians, since there is nothing else.
 func (f *fitter) residualMs(i int) float64 {
 	load, simulated := f.loads[i], &f.simulatedLoads[i]
 	if isSummary(load) {
@@ -416,8 +418,8 @@ func (f *fitter) comparedStatistics(i int, times []measurement.Times) fit.Median
 	return fit.MediansOf(requests)
 }
 
-// refine fits both parameters together. The factor stays within 1.5 times its estimate, up or down, and the time
-// per request at most maxRequestMs. If maxRequestMs is 0, only the factor is fitted.
+// refine fits both parameters together. The factor changes by at most a ratio of 1.5, up or down, and the time per
+// request does not exceed maxRequestMs. If maxRequestMs is 0, only the factor is fitted.
 func (f *fitter) refine(ctx context.Context, maxRequestMs float64) error {
 	const maxChange = 1.5
 	estimate := f.params
@@ -474,7 +476,8 @@ func (f *fitter) refine(ctx context.Context, maxRequestMs float64) error {
 	return err
 }
 
-// frontMsOf returns the time that a prompt takes in front of the engine, as far as a time per request replaces it.
+// frontMsOf returns the part of a prompt's time in front of the engine that a fitted time per request replaces. An
+// explicit time per prompt token is not replaced, so it is left out.
 func frontMsOf(s *latency.Settings, m latency.Model, tokens int32) float64 {
 	if front := s.VaryingFront(m); front != nil && s.PromptTokenUs == nil {
 		return front.At(0, tokens)

@@ -1,10 +1,10 @@
 // Package fitting adjusts the latency model until simulated requests take as long as measured ones.
 //
-// A [Correction] is the usual fit. It has two parameters: a factor on the time of all passes, and a time
-// that each request spends outside the engine, which includes the user's network and gateway. From two
-// loads on, it also has the three terms of package terms, which bend the curve. [FitFrontEnd] adds the
-// time in front of the engine to a model that was fitted to a pass log. Package predict applies the
-// resulting card, and decides to which other deployments it carries over. A [Check] fits nothing: it
+// A [Correction] is the usual fit. It has two parameters: a factor on the time of all passes, and a time that each
+// request spends outside the engine, which includes the user's network and gateway. With two or more different loads,
+// it also has the three terms of package terms, which let the correction vary with the load. [FitFrontEnd] adds the
+// time in front of the engine to a model that was fitted to a pass log. The result of a fit is a file, called a card.
+// Package predict applies the card, and decides to which other deployments it carries over. A [Check] fits nothing: it
 // says whether the same measurements lie in the range expected of real servers.
 //
 // # Stages of a correction
@@ -15,14 +15,14 @@
 //
 //	prepare       resolves the servers, and refuses what cannot be fitted (prepare.go, measured_fleet.go)
 //	factor        is moved until the median of the primary metric, usually TPOT, matches (correction.go)
-//	image time    is fitted to the TTFT of loads with images, in turns with the factor (images.go)
+//	image time    is fitted to the TTFT of loads with images, alternating with the factor (images.go)
 //	request time  is estimated from the part of the TTFT that the passes leave unexplained
-//	refine        fits both together, to the medians and, from 100 requests on, the mean of each fifth
+//	refine        fits factor and request time to the medians and, with 100 or more requests, the mean of each fifth
 //	terms         are fitted with the time per request, to the loads that have a TPOT (terms.go)
 //	check         turns signs of a wrong configuration into findings or a refusal (guards.go, residuals.go)
 //
 // Each file, and each summary in a file, is a [measurement.Load] of its own, and all get the same correction.
-// Cache hits and accepted drafts save work that the factor must not take for speed, so they are simulated
+// Cache hits and accepted drafts save work that the factor must not mistake for speed, so they are simulated
 // as the file states them (drafts.go, and package measurement).
 //
 // # Example

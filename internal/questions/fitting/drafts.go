@@ -19,7 +19,7 @@ import (
 
 const describeDraftsAdvice = "describe it with --server-command, or with --set engine.speculative.method and engine.speculative.num_speculative_tokens"
 
-// speculativeConfig returns the speculative decoding of the servers, or nil.
+// speculativeConfig returns the speculative decoding settings of the first decoding pool that has any, or nil.
 func (f *measuredFleet) speculativeConfig() *engine.Speculative {
 	for i := range f.plan.Pools {
 		if p := &f.plan.Pools[i]; p.Role != metrics.PrefillPool && p.Engine.Speculative != nil {
@@ -59,7 +59,8 @@ func (f *measuredFleet) validateDrafts(l *measurement.Load) error {
 	return nil
 }
 
-// warnOfDrafts adds a finding where the factor may hold the effect of drafts.
+// warnOfDrafts adds a finding if the factor may include the effect of speculative decoding, or depends on an acceptance
+// that the user did not configure.
 func (f *measuredFleet) warnOfDrafts(l *measurement.Load, findings *metrics.Findings) {
 	configured := f.speculativeConfig()
 	switch {
@@ -78,8 +79,8 @@ func (f *measuredFleet) warnOfDrafts(l *measurement.Load, findings *metrics.Find
 	}
 }
 
-// saveAcceptance adds the mean acceptance of the loads to a configuration that states none, since the factor rests on
-// it.
+// saveAcceptance stores the loads' mean acceptance rate in f.baseConfig, unless the user configured an acceptance. The
+// fitted factor is valid only together with that rate.
 func (f *fitter) saveAcceptance() (err error) {
 	configured := f.speculativeConfig()
 	if configured == nil || configured.Acceptance.Rates != nil || configured.Acceptance.Recorded {
@@ -102,11 +103,8 @@ func (f *fitter) saveAcceptance() (err error) {
 	for _, leaf := range f.baseConfig.Leaves() {
 		if section, ok := strings.CutSuffix(leaf.Path, ".num_speculative_tokens"); ok {
 			tokens, _ := strconv.Atoi(string(leaf.Value)) // it has been validated
-			assignments = append(assignments, keys.Assign(
-				"the fit",
-				section+".acceptance",
-				"["+strings.Join(slices.Repeat([]string{rate}, tokens), ",")+"]",
-			))
+			assignments = append(assignments, keys.Assign("the fit", section+".acceptance",
+				"["+strings.Join(slices.Repeat([]string{rate}, tokens), ",")+"]"))
 		}
 	}
 	f.baseConfig, err = f.baseConfig.With(assignments...)
@@ -114,8 +112,8 @@ func (f *fitter) saveAcceptance() (err error) {
 }
 
 // acceptanceLength returns the mean number of tokens that a pass gave a request, or 0 to keep the configured
-// acceptance. A length that the file states replaces the configured one. If neither states any, the number of
-// tokens in a chunk of the stream stands in for it.
+// acceptance. A length that the measurement states overrides the configuration. If neither states an acceptance, the
+// number of tokens per streamed chunk serves as an estimate, provided that it is high enough to indicate drafts.
 func acceptanceLength(configured *engine.Speculative, d measurement.Drafts) float64 {
 	if configured.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SpeculativeChunkTokens {
 		return d.AcceptanceLength
@@ -141,7 +139,7 @@ func withAcceptance(pools []run.Pool, d measurement.Drafts) []run.Pool {
 	return pools
 }
 
-// acceptanceRate returns the rate p for which 1 + p + … + p^drafts is length, by bisection.
+// acceptanceRate returns the rate p for which 1 + p + … + p^drafts equals length, by bisection.
 func acceptanceRate(length float64, drafts int) float64 {
 	const rounds = 20
 	low, high := 0.0, 1.0

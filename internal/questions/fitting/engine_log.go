@@ -21,7 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// LoggedServer is the server of an engine's log.
+// LoggedServer is the server that wrote an engine's log, with the speed that the log shows.
 type LoggedServer struct {
 	Speed    *LogSpeed
 	NoSpeed  error // why Speed is nil
@@ -31,7 +31,8 @@ type LoggedServer struct {
 	servers *measuredFleet
 }
 
-// MergeEngineLog is [MergeServerReport] for an engine's log. It asks for what a log may lack.
+// MergeEngineLog is [MergeServerReport] for an engine's log. If the GPU or the model is still unknown afterwards, it
+// returns an error that names the flags to add.
 func MergeEngineLog(base *config.Base, log *enginelog.Log) (*config.Base, error) {
 	namesModel := base.Fleet() != nil || base.Written().Latency.ModelName != ""
 	base, err := MergeServerReport(base, serverinfo.OfLog(log))
@@ -40,7 +41,7 @@ func MergeEngineLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 	}
 
 	switch c := base.Written(); {
-	case c.Cluster.Buckets != nil, c.Cluster.Prefill != nil: // pools may name their own
+	case c.Cluster.Buckets != nil, c.Cluster.Prefill != nil: // each pool may name its own GPU and model
 	case c.Latency.GPU == "":
 		lacking := ""
 		if !namesModel {
@@ -59,7 +60,8 @@ func MergeEngineLog(base *config.Base, log *enginelog.Log) (*config.Base, error)
 	return base, nil
 }
 
-// MissingModelHint continues a request for the GPU with the flags for a model that a log does not tell.
+// MissingModelHint returns a clause to append to a message that asks for --gpu. The clause asks for the model too. It
+// is "" if the log names a known model.
 func MissingModelHint(log *enginelog.Log) string {
 	if log.Model() == "" {
 		return ", and --server-command or --deployment"
@@ -71,7 +73,7 @@ func MissingModelHint(log *enginelog.Log) string {
 }
 
 // ReadLog compares an engine's log with the prediction for its server. base supplies the settings that the log lacks.
-// It classifies the samples by that server's cache.
+// ReadLog also reclassifies the log's samples in place, now that the size of the KV cache is known.
 func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
 	base, err := MergeEngineLog(base, log)
 	if err != nil {
@@ -89,23 +91,20 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
 	}
 	differences, err := servers.resolvedConfig.Differences(serverinfo.OfLog(log))
 	WarnOfDifferences(log.Name, differences, &logged.Findings)
-	if limit := logged.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) && servers.featureHidingSpeed(log) == "" {
-		logged.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the configuration allows %d: %s.",
-			log.Name,
-			log.MostRunning,
-			limit,
+	if limit := logged.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) &&
+		servers.featureHidingSpeed(log) == "" {
+		logged.Findings.Add("description_in_doubt",
+			"%s shows %.0f running requests, but the configuration allows %d: %s.",
+			log.Name, log.MostRunning, limit,
 			advice.On(tunable.MaxNumSeqs, "check the GPU, and set engine.max_num_seqs"))
 	}
 
-	log.Classify(
-		cmp.Or(log.CacheTokens, float64(logged.Pool().Longest())),
-		float64(logged.Pool().Engine.BlockSize),
-	)
+	log.Classify(cmp.Or(log.CacheTokens, float64(logged.Pool().Longest())), float64(logged.Pool().Engine.BlockSize))
 	logged.Speed, logged.NoSpeed = servers.logSpeed(log)
 	return logged, err
 }
 
-// LogFindings names the parts of a log that are not used.
+// LogFindings returns the caveats of a log: the parts that are not used, and what is missing and has to be assumed.
 func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 	for _, note := range serverinfo.OfLog(log).LeftOut() {
 		findings.Add("deployment_reading", "%s", note)
@@ -134,10 +133,11 @@ func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 	return findings
 }
 
-// Pool returns the server as it was understood.
+// Pool returns the server's resolved configuration.
 func (l *LoggedServer) Pool() *run.Pool { return &l.servers.plan.Pools[0] }
 
-// Alone describes the server of one engine, at its logged speed if that is known.
+// Alone returns a configuration for simulating one of the log's engines as a single instance, at its logged speed if
+// that is known.
 func (l *LoggedServer) Alone(engine *enginelog.Source) (*config.Base, error) {
 	speedup := cmp.Or(l.Pool().Latency.Speedup, 1)
 	if l.Speed != nil {
@@ -160,7 +160,8 @@ func (l *LoggedServer) Alone(engine *enginelog.Source) (*config.Base, error) {
 	return base.Without("cluster.router").With(assignments...)
 }
 
-// Check judges the TPOT, of any engine that is [LoggedServer.Slowest]. It has no load if the log does not show the speed.
+// Check compares the logged TPOT with the range of real servers. If [LoggedServer.Slowest] finds a slow engine, it
+// checks that engine's TPOT. The result has no loads if the log does not show the speed.
 func (l *LoggedServer) Check() (*Check, error) {
 	check := &Check{
 		Server:       l.Pool().DescribeServer(),
@@ -185,7 +186,7 @@ func (l *LoggedServer) Check() (*Check, error) {
 
 	// Offer each better configuration under which the logged TPOT would be normal.
 	for _, similar := range l.betterFittingConfigs() {
-		other, _ := l.servers.withSettings(similar.assignment()) // betterFittingConfigs has resolved it without an error
+		other, _ := l.servers.withSettings(similar.assignment()) // already resolved without an error
 		logged := *l.Speed
 		logged.Factor = similar.factor
 		if s := l.compareWithRange(other, &logged); s != nil && s.TPOT.hasPosition(Within) {
@@ -199,7 +200,7 @@ func (l *LoggedServer) Check() (*Check, error) {
 	return check, nil
 }
 
-// compareWithRange compares a logged speed with the range of real servers. It returns nil if none is known.
+// compareWithRange compares a logged speed with the range of real servers. It returns nil if no range is known.
 func (l *LoggedServer) compareWithRange(servers *measuredFleet, logged *LogSpeed) *Speed {
 	passRange, hasRange := run.RangeOf(servers.plan, calibration.TPOT, int64(logged.meanContextTokens), false)
 	if !hasRange {
@@ -215,21 +216,19 @@ func (l *LoggedServer) compareWithRange(servers *measuredFleet, logged *LogSpeed
 	return speed
 }
 
-// isInRange reports whether [LoggedServer.Check] finds the speed normal.
+// isInRange reports whether the TPOT that [LoggedServer.Check] examines is within the range of real servers.
 func (l *LoggedServer) isInRange() bool {
 	speed := l.compareWithRange(l.servers, l.Speed.Of(l.Slowest()))
 	return speed != nil && speed.TPOT.hasPosition(Within)
 }
 
-// betterFittingConfigs returns the nearby configurations that explain the speed better, and that the log does not rule
-// out.
+// betterFittingConfigs returns the alternative configurations that explain the speed better, and that the log does not
+// rule out.
 func (l *LoggedServer) betterFittingConfigs() []similarConfig {
 	return l.servers.betterFittingConfigs(nil, l.Speed.Factor, func(other *measuredFleet) (float64, bool) {
 		speed, err := other.logSpeed(l.log)
-
-		// A log that names its model is taken to state all but the GPU, so only another GPU remains possible.
-		ruledOut := l.log.Model() != "" &&
-			other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
+		// A log that names its model is assumed to state every setting but the GPU, so only the GPU can differ.
+		ruledOut := l.log.Model() != "" && other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
 		if err != nil || ruledOut {
 			return 0, false
 		}
@@ -237,7 +236,7 @@ func (l *LoggedServer) betterFittingConfigs() []similarConfig {
 	})
 }
 
-// Fit returns the correction with the factor of the log.
+// Fit returns a correction that has only the factor that the log shows.
 func (l *LoggedServer) Fit() (*Outcome, error) {
 	if l.Speed == nil {
 		return nil, fmt.Errorf("%s: %w", l.log.Name, l.NoSpeed)
@@ -247,12 +246,8 @@ func (l *LoggedServer) Fit() (*Outcome, error) {
 	factor := l.Speed.Factor
 	outcome := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
 	if isImplausibleFactor(factor) {
-		outcome.Refusal = l.servers.implausibleFactorError(
-			factor,
-			FormatFactor(factor),
-			checkAdvice+formatNeededFactors(l.betterFittingConfigs()),
-			false,
-		)
+		outcome.Refusal = l.servers.implausibleFactorError(factor, FormatFactor(factor),
+			checkAdvice+formatNeededFactors(l.betterFittingConfigs()), false)
 	} else if factorNeedsWarning(factor, l.isInRange()) {
 		outcome.Findings.Add("description_in_doubt", "Few servers are this far off. %s%s.",
 			checkAdvice, formatNeededFactors(l.betterFittingConfigs()))
@@ -272,9 +267,6 @@ func (l *LoggedServer) Fit() (*Outcome, error) {
 	outcome.Card.Data = l.log.Name
 
 	// The digest covers the log's numbers, so it does not depend on the format in which the lines were stored.
-	outcome.Card.Digest = fmt.Sprintf(
-		"sha256:%x",
-		sha256.Sum256(fmt.Append(nil, l.log.Counts, logged)),
-	)
+	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, l.log.Counts, logged)))
 	return outcome, l.servers.completeCard(outcome)
 }

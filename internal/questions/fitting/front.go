@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// FitFrontEnd fits the front-end time to the first run that has request times, stores it in card and
-// returns a one-line summary. configFile describes their servers, or is "" for simulations.
+// FitFrontEnd fits the front-end time to the first run that has request times, stores the result in card and returns a
+// one-line summary. configFile describes the servers of the runs, or is "" for simulated runs.
 func FitFrontEnd(ctx context.Context, card *fit.Card, runs []string, configFile string) (string, error) {
 	const notFitted = "time in front of the engine: not fitted: "
 	i := slices.IndexFunc(runs, func(run string) bool {
@@ -55,13 +55,12 @@ func FitFrontEnd(ctx context.Context, card *fit.Card, runs []string, configFile 
 		card.Front.Ms, 1000*card.Front.TokenMs), nil
 }
 
-// HardwareOfRuns names the model and the GPUs of runs, or returns "" unless all have the same. configFile is as for [FitFrontEnd].
+// HardwareOfRuns names the model and the GPUs that all runs share, or returns "" if they differ or cannot be loaded.
+// configFile is as for [FitFrontEnd].
 func HardwareOfRuns(runs []string, configFile string) string {
 	var names []string
 	for _, run := range runs {
-		c, err := config.Load(config.Sources{
-			File: cmp.Or(configFile, filepath.Join(run, rundir.InfoFile)),
-		})
+		c, err := config.Load(config.Sources{File: cmp.Or(configFile, filepath.Join(run, rundir.InfoFile))})
 		if err != nil || c.Resolve() != nil {
 			return ""
 		}
@@ -76,7 +75,7 @@ func HardwareOfRuns(runs []string, configFile string) string {
 	return names[0]
 }
 
-// openLoadPoint opens a run.
+// openLoadPoint opens the run in dir with the servers in configFile, or with the run's own if configFile is "".
 func openLoadPoint(dir, configFile string) (*config.LoadPoint, error) {
 	if configFile == "" {
 		return config.OpenLoadPoint(dir, nil)

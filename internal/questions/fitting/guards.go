@@ -22,9 +22,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// A wrong configuration usually fits as well as the right one, so only the size of the factor reveals it.
-// Few published runs need a factor beyond these limits, up or down; accuracy/errors.md counts them. Small
-// mistakes pass: fp8 weights that are described as bf16 change the factor by only about a quarter.
+// A wrong configuration usually fits as well as the right one, so only the size of the factor reveals the mistake. Few
+// published runs need a factor beyond these limits, up or down; accuracy/errors.md counts those runs. Small mistakes go
+// unnoticed: fp8 weights that are described as bf16 change the factor by only about a quarter.
 const (
 	warningFactor = 1.4
 	rareFactor    = 2
@@ -33,19 +33,20 @@ const (
 	minFactor, maxFactor = 0.5, 3
 	// maxMedianError is the error of a load's primary metric beyond which the fit is refused.
 	maxMedianError = 0.15
-	// maxCachedDifference is the difference in the cached fraction of the prompts that shows another cache or router.
+	// maxCachedDifference is how far the measured and the simulated cached fraction of the prompt tokens may differ. A
+	// larger difference suggests another cache or router.
 	maxCachedDifference = 0.1
 	// fewRequests is the number of requests below which their medians are thin evidence.
 	fewRequests = 20
 	// maxPromptSlopeRatio is the factor by which the TTFT may grow faster or slower with the prompt than simulated.
 	maxPromptSlopeRatio = 1.35
-	// A load's speed has changed if its slowest fifth needs maxPeriodRatio times the factor of its fastest, and the
-	// fitted factor is maxRatioToFastest times that of the fastest. Where the TTFTs scatter, queues make the fifths
-	// differ by chance, so maxBusyPeriodRatio takes the place of maxPeriodRatio.
+	// A load's speed has changed over time if its slowest fifth needs over maxPeriodRatio times the factor of its
+	// fastest fifth, and the fitted factor is over maxRatioToFastest times the fastest fifth's. If the TTFTs scatter,
+	// queues make the fifths differ by chance, so maxBusyPeriodRatio replaces maxPeriodRatio.
 	maxPeriodRatio, maxBusyPeriodRatio, maxRatioToFastest = 1.12, 1.35, 1.06
 )
 
-// symmetricRatio returns how far a factor is from 1, up or down, as a factor.
+// symmetricRatio returns how far a factor is from 1 in either direction: both 2 and 0.5 give 2.
 func symmetricRatio(factor float64) float64 { return max(factor, 1/factor) }
 
 func deviatesBeyond(factor, limit float64) bool { return symmetricRatio(factor) > limit }
@@ -53,7 +54,8 @@ func deviatesBeyond(factor, limit float64) bool { return symmetricRatio(factor) 
 // isImplausibleFactor reports whether a factor is too far from 1 for a correction.
 func isImplausibleFactor(factor float64) bool { return factor < minFactor || factor > maxFactor }
 
-// factorNeedsWarning reports whether a factor gets a caution. The range of real servers excuses all but a rare one.
+// factorNeedsWarning reports whether a factor is unusual enough for a finding. inRange says that the speed is within
+// the range of real servers, which raises the threshold from warningFactor to rareFactor.
 func factorNeedsWarning(factor float64, inRange bool) bool {
 	return deviatesBeyond(factor, rareFactor) || (deviatesBeyond(factor, warningFactor) && !inRange)
 }
@@ -63,9 +65,9 @@ func FormatFactor(factor float64) string { return strconv.FormatFloat(factor, 'f
 
 const checkConfigAdvice = "Check the GPU, the layout and the number of instances"
 
-// validateFit returns the findings of a finished fit, and an error if it must not be used. That is so for a factor outside
-// its limits, and for a primary metric that stays 15 % off. The factor is relative to
-// latency.speedup, so a user who is sure of the configuration can state the value that the refusal suggests.
+// validateFit returns the findings of a finished fit, and an error if the fit must not be used: if the factor is
+// outside its limits, or a primary metric stays more than 15 % off. The factor is relative to latency.speedup, so a
+// user who is sure of the configuration can set the speedup that the error suggests.
 func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, refusal error) {
 	factor, numRequests := f.params.factor, 0
 	for i, l := range f.loads {
@@ -132,8 +134,8 @@ func (f *fitter) validateFit(ctx context.Context) (findings metrics.Findings, re
 	return findings, nil
 }
 
-// isInRange reports whether each load is within the range of real servers, by which [CheckSpeed] calls it normal. For
-// some kinds of server, that range reaches beyond warningFactor.
+// isInRange reports whether, for each load, the uncorrected ratio of its primary metric or the fitted factor lies in
+// the range of real servers that [CheckSpeed] uses. For some kinds of server, that range reaches beyond warningFactor.
 func (f *fitter) isInRange(uncorrected []simulatedLoad) bool {
 	for i, l := range f.loads {
 		passRange, hasRange := f.passRange(l)
@@ -148,16 +150,17 @@ func (f *fitter) isInRange(uncorrected []simulatedLoad) bool {
 
 const wrongConfigText = "the stated configuration is probably wrong"
 
-// FactorError is the refusal of a fit to requests that has found a single best factor on the passes.
+// FactorError is the error of a refused fit to measured requests, if the fit found a single best factor on the passes.
 type FactorError struct {
 	Factor float64
 	error
 }
 
-// Unwrap returns the message.
+// Unwrap returns the underlying error, which has the message.
 func (e *FactorError) Unwrap() error { return e.error }
 
-// misfitError returns the error for a load whose primary metric stays off with the best correction.
+// misfitError returns the error for a load whose primary metric stays off even with the best correction. bestFit names
+// that correction in the message.
 func misfitError(l *measurement.Load, bestFit string, relativeError float64) error {
 	metric := primaryMetric(l).name
 	return usererr.New("with the best %s, the %s %s is still off by %s, so %s",
@@ -180,7 +183,7 @@ func (f *measuredFleet) implausibleFactorError(factor float64, factorText, check
 		Remedy("If you are sure of the configuration, add --set latency.speedup=%.2g", speedup)
 }
 
-// worstLoad returns the load whose primary metric is furthest off, and that error.
+// worstLoad returns the load whose primary metric is furthest off, and the metric's relative error.
 func (f *fitter) worstLoad() (worst *measurement.Load, maxError float64) {
 	for i, l := range f.loads {
 		if relativeError := math.Abs(1/f.measuredOverSimulated(i, primaryMetric(l)) - 1); relativeError > maxError {
@@ -190,10 +193,10 @@ func (f *fitter) worstLoad() (worst *measurement.Load, maxError float64) {
 	return worst, maxError
 }
 
-// warnOfCacheHits adds a finding where the factor may include the effect of cache hits. If the file states its cached
-// fraction, the simulation must reproduce it within 10 points. Otherwise hits show only as a TTFT that is too short
-// for the TPOT. A hidden prefix of a part of each prompt often escapes that test, and can make the factor 20 % too
-// low.
+// warnOfCacheHits adds a finding if the factor may include the effect of cache hits. If the file states its cached
+// fraction, the simulation must reproduce it within 10 percentage points. Otherwise hits show only as a TTFT that is
+// too short for the TPOT. An unstated shared prefix that covers only part of each prompt often escapes that test, and
+// can make the factor 20 % too low.
 func (f *fitter) warnOfCacheHits(i int, findings *metrics.Findings) {
 	load, simulated := f.loads[i], &f.simulatedLoads[i]
 	if math.Abs(load.Cached-simulated.cachedFraction) > maxCachedDifference {
@@ -218,7 +221,7 @@ func (f *fitter) warnOfCacheHits(i int, findings *metrics.Findings) {
 }
 
 // promptsTooFast reports whether a load's prompts took less time than a server of its speed needs. Any of five
-// signs suffices: the factor and the TTFT are both low, a low factor leaves no time per request, the term of prompts
+// signs suffices: the factor and the TTFT are both low, a low factor leaves no time per request, the term for prompts
 // is low, the simulated TTFT is 30 % too long, or the TTFT grows too slowly with the prompt. The bound of 0.8 comes
 // from four real servers, where the factor times the ratio of the TTFTs is at least 0.82 wherever the TTFT is explained.
 func (f *fitter) promptsTooFast(i int) bool {
@@ -229,7 +232,8 @@ func (f *fitter) promptsTooFast(i int) bool {
 	}
 
 	bothLow := factor < 1 && ratio < lowRatio && factor*ratio < lowProduct && !f.isShortByChance(i)
-	noRequestTimeLeft := factor < lowRatio && f.params.requestMs < minRequestMs && f.params.tokenUs == 0 // for HTTP and tokenizing
+	// A real server needs some time per request for HTTP and tokenizing.
+	noRequestTimeLeft := factor < lowRatio && f.params.requestMs < minRequestMs && f.params.tokenUs == 0
 	t := f.params.terms.Times(factor)
 	lowTerm := t[terms.Prompts] < min(1, t[terms.Base])/warningFactor
 	return bothLow ||
@@ -245,8 +249,9 @@ const lockstepVariation = 0.2
 
 func mayRunInLockstep(l *measurement.Load) bool { return l.Rebuilt && l.Pace.Concurrency > 1 }
 
-// isShortByChance reports whether a load's TTFT is within [lockstepVariation] of the simulated one, and falls short
-// only of the time per request that the other loads ask for, not of its time in the engine.
+// isShortByChance reports whether lockstep among the clients can explain why the i-th load's TTFT is shorter than
+// simulated. The shortfall must be within [lockstepVariation], and less than the fitted time per request, which the
+// other loads may have raised. The measured TTFT then still covers the simulated time in the engine.
 func (f *fitter) isShortByChance(i int) bool {
 	l := f.loads[i]
 	shortfallMs := f.simulatedLoads[i].medians.TTFTMs - l.Medians.TTFTMs
@@ -307,15 +312,13 @@ func (f *fitter) warnOfLoad(i int, findings *metrics.Findings) {
 		}
 		findings.Add("ttft_unexplained",
 			"The %s TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: %s.",
-			load.StatisticOf(ttft.name),
-			load.Name,
-			human.Duration(load.Medians.TTFTMs),
-			human.Duration(simulated.medians.TTFTMs),
-			remedy)
+			load.StatisticOf(ttft.name), load.Name,
+			human.Duration(load.Medians.TTFTMs), human.Duration(simulated.medians.TTFTMs), remedy)
 	}
 }
 
-// compareServer adds a finding for each key in which a result contradicts the configuration.
+// compareServer adds a finding for each setting in which a load's file contradicts the configuration, and one if the
+// file has a server command that was not read.
 func (f *measuredFleet) compareServer(l *measurement.Load, findings *metrics.Findings) {
 	differences, err := f.resolvedConfig.Differences(&l.Server)
 	if err != nil {
@@ -354,9 +357,11 @@ func WarnOfDifferences(name string, differences []serverinfo.Difference, finding
 
 // similarConfig is a configuration that differs from the user's in one key, and is easily mistaken for it.
 type similarConfig struct {
-	name   string
-	key    string
-	value  any
+	name  string
+	key   string
+	value any
+
+	// factor is the correction that this configuration would need. betterFittingConfigs sets it.
 	factor float64
 }
 
@@ -364,8 +369,8 @@ func (c *similarConfig) assignment() keys.Assignment {
 	return keys.Assign("the fit", c.key, fmt.Sprint(c.value))
 }
 
-// nearbyConfigs lists half and twice the tensor parallelism, the other of bf16 and fp8, and the GPUs whose
-// names start alike.
+// nearbyConfigs lists the other GPUs of the same series, half and twice the tensor parallelism, and another format of
+// the weights: fp8 in place of bf16, or bf16 in place of any other.
 func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 	add := func(name, key string, value any) {
 		configs = append(configs, similarConfig{name: name, key: key, value: value})
@@ -374,7 +379,7 @@ func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 
 	series := func(gpu string) string {
 		name, rest, _ := strings.Cut(gpu, "-")
-		if name == "rtx" { // there are dozens, so only those of one tier, such as the 4090 and the 5090
+		if name == "rtx" { // there are dozens of RTX cards, so group them by tier, such as the 4090 with the 5090
 			number, _, _ := strings.Cut(strings.TrimPrefix(rest, "pro-"), "-")
 			return name + number[max(0, len(number)-3):]
 		}
@@ -404,8 +409,8 @@ func (f *measuredFleet) nearbyConfigs() (configs []similarConfig) {
 // betterConfigsText fits a factor to each alternative configuration, and names those that need a smaller correction.
 func (f *fitter) betterConfigsText(ctx context.Context) string {
 	const tolerance = 0.03
-	return formatNeededFactors(f.betterFittingConfigs(f.loads,
-		f.params.factor, func(other *measuredFleet) (float64, bool) {
+	return formatNeededFactors(f.betterFittingConfigs(f.loads, f.params.factor,
+		func(other *measuredFleet) (float64, bool) {
 			trial := &fitter{measuredFleet: other, loads: f.loads}
 			fits := trial.moveTo(ctx, onlyFactor(1).withFront(f.params.requestMs, f.params.tokenUs)) == nil &&
 				trial.searchFactor(ctx, tolerance) == nil
@@ -413,8 +418,9 @@ func (f *fitter) betterConfigsText(ctx context.Context) string {
 		}))
 }
 
-// betterFittingConfigs returns the alternative configurations that need a correction at least 1.1 times smaller, the
-// best first.
+// betterFittingConfigs returns the alternative configurations whose correction is closer to 1 than factor is, by a
+// ratio of more than 1.1, the best first. factorOf returns the correction that an alternative needs, or false to skip
+// the alternative.
 func (f *measuredFleet) betterFittingConfigs(
 	loads []*measurement.Load, factor float64, factorOf func(*measuredFleet) (float64, bool),
 ) (better []similarConfig) {
@@ -435,7 +441,7 @@ func (f *measuredFleet) betterFittingConfigs(
 	return better
 }
 
-// formatNeededFactors ends a sentence, as in ": TP 2 would need a factor of 1.05".
+// formatNeededFactors returns the end of a sentence, such as ": TP2 would need a factor of 1.05", or "" for nil.
 func formatNeededFactors(better []similarConfig) string {
 	if better == nil {
 		return ""

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// statedImages returns the images that the user gives each request of a summary. With an input, the keys describe
-// other traffic.
+// statedImages returns the images that the user's trace settings give each request of a summary. If trace.input is set,
+// those settings describe synthetic traffic and not the measurement, so they are ignored.
 func (f *measuredFleet) statedImages(t *config.Trace) measurement.Images {
 	if t.Input != nil {
 		return measurement.Images{}
@@ -32,8 +32,8 @@ func (f *measuredFleet) statedImages(t *config.Trace) measurement.Images {
 	return images
 }
 
-// unstatedImages returns the usual size of an image that best explains the loads that are not normal, if one does.
-// vLLM's results do not say whether their requests had images.
+// unstatedImages tries adding an image of each common size to the requests of the loads that are not normal. It returns
+// the size that explains the loads best, if any does. vLLM's results do not say whether their requests had images.
 func (c *Check) unstatedImages(ctx context.Context) []Alternative {
 	rule := c.servers.statedImages(&c.servers.baseConfig.Written().Trace).Rule
 	if rule == nil || c.Normal {
@@ -58,7 +58,8 @@ func (c *Check) unstatedImages(ctx context.Context) []Alternative {
 	return alternatives[:min(1, len(alternatives))]
 }
 
-// ImageAdvice returns the sentences that ask for images if those are the likeliest alternative, and otherwise "".
+// ImageAdvice returns a message that asks the user to state the requests' images, if unstated images are the likeliest
+// alternative. Otherwise it returns "".
 func (c *Check) ImageAdvice() string {
 	if len(c.Alternatives) == 0 || c.Alternatives[0].imageTokens == 0 {
 		return ""
@@ -73,7 +74,7 @@ func (c *Check) unstatedImagesError() *usererr.Error {
 		Remedy("Give --images and --image-size, or --images 0 if it had none.")
 }
 
-// imageWaitMs returns how long a request waited for the images of others.
+// imageWaitMs returns how long a request waited for the images of other requests.
 func imageWaitMs(r *metrics.Row) float64 {
 	if r.Images == nil {
 		return 0
@@ -87,7 +88,7 @@ func (f *measuredFleet) imageMs() float64 {
 	return ms
 }
 
-// withImageMs returns the servers with another host time for a megapixel.
+// withImageMs returns a copy of the fleet whose plan has another host time per megapixel.
 func (f *measuredFleet) withImageMs(ms float64) *measuredFleet {
 	changed := *f
 	changed.plan = new(*f.plan)
@@ -98,9 +99,9 @@ func (f *measuredFleet) withImageMs(ms float64) *measuredFleet {
 	return &changed
 }
 
-// fitImageTime fits the host time of images to the TTFT, in turns with the factor. Unlike a time per request, it
-// queues, and so decides the capacity. It stays as configured if the user has stated it, if the requests mostly
-// waited for the engine, or if no value within a factor of 16 explains the TTFT.
+// fitImageTime fits the host time of images to the TTFT, alternating with the factor. Unlike the time per request, the
+// host time makes requests queue, and so limits the capacity. It stays as configured if the user has set it, if the
+// requests mostly waited for the engine, or if no value within a factor of 16 explains the TTFT.
 func (f *fitter) fitImageTime(ctx context.Context) error {
 	var revealingLoads []int
 	for i, l := range f.loads {
@@ -130,7 +131,8 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 			return err
 		}
 
-		if !deviatesBeyond(f.imageMs()/configured.imageMs(), 1+searchTolerance) && searchRange == maxSearchFactor { // the configured time is confirmed
+		// Stop if the wide search confirms the configured time.
+		if !deviatesBeyond(f.imageMs()/configured.imageMs(), 1+searchTolerance) && searchRange == maxSearchFactor {
 			return nil
 		}
 
@@ -149,9 +151,9 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 	return nil
 }
 
-// mayRefuteImageTime reports whether a load's TTFT can speak against the present host time. That of a rebuilt closed
-// loop depends on how its clients fall into lockstep, so it jumps at small changes, and can even fall as the host time
-// grows.
+// mayRefuteImageTime reports whether a load's TTFT can count as evidence against the current host time. The TTFT of a
+// rebuilt closed loop depends on how its clients fall into lockstep, so it jumps at small changes, and can even fall as
+// the host time grows. Such a load counts only if its TTFT is off by more than lockstepVariation.
 func (f *fitter) mayRefuteImageTime(i int) bool {
 	l := f.loads[i]
 	return !mayRunInLockstep(l) || math.Abs(f.imageResidualMs(i)) > lockstepVariation*l.Medians.TTFTMs
@@ -175,8 +177,9 @@ func (c *Check) slowerHostConfigs(ctx context.Context) []similarConfig {
 	return []similarConfig{{name: fmt.Sprintf("%.0f ms a megapixel", ms), key: "latency.image_ms", value: ms}}
 }
 
-// searchImageTime bisects the host time within a factor of its present value. The wide search ends once the TTFT is
-// explained, because that of a closed loop hardly follows the host time, and would let it drift anywhere.
+// searchImageTime bisects the host time within a factor of searchRange around its current value. The wide search stops
+// as soon as the TTFT is explained, because a closed loop's TTFT hardly follows the host time, and would let the search
+// drift anywhere.
 func (f *fitter) searchImageTime(ctx context.Context, loads []int, searchRange float64) error {
 	const tolerance = 0.05
 	low, high := f.imageMs()/searchRange, f.imageMs()*searchRange
@@ -204,8 +207,8 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, searchRange f
 	return nil
 }
 
-// imageResidualMs returns the TTFT that the simulation of a load leaves unexplained in requests with images. What
-// requests without images lack too is the time of a network or a gateway.
+// imageResidualMs returns the part of the TTFT of requests with images that a load's simulation leaves unexplained. If
+// there are enough requests without images, their residual is subtracted, because it comes from a network or a gateway.
 func (f *fitter) imageResidualMs(i int) float64 {
 	const minTextRequests = 10
 	if isSummary(f.loads[i]) {
@@ -232,7 +235,6 @@ func (f *fitter) imageResidualMs(i int) float64 {
 // addImageFindings says how the time of a simulated load's images was predicted.
 func (f *measuredFleet) addImageFindings(simulated *simulatedLoad, findings *metrics.Findings) {
 	if !findings.Has("images") {
-		simulated.images.Findings(&f.plan.Pools[0],
-			int64(len(simulated.times)), simulated.spanMs, findings)
+		simulated.images.Findings(&f.plan.Pools[0], int64(len(simulated.times)), simulated.spanMs, findings)
 	}
 }

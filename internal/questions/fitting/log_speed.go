@@ -21,7 +21,7 @@ type LogSpeed struct {
 	DecodeOnly bool `json:"steady"`
 
 	meanContextTokens float64                         // of a running request
-	byEngine          map[*enginelog.Source]*LogSpeed // if there are several, for each whose lines show its speed
+	byEngine          map[*enginelog.Source]*LogSpeed // the engines whose own lines show a speed; nil for a single engine
 }
 
 // Name says what TPOTMs is.
@@ -38,10 +38,10 @@ var errFewLines error = usererr.New("too few of its logging intervals are usable
 // sampledBatch is a sample as the latency model sees it.
 type sampledBatch struct {
 	*enginelog.Sample
-	contextTokens         float64 // the contexts of its requests together
+	contextTokens         float64 // summed over the running requests
 	prefillRate           float64 // computed prompt tokens per second
 	prefillPerOutputToken float64 // computed prompt tokens, in the surrounding minute
-	centeredOutputRate    float64 // the mean of the rates before and after its moment
+	centeredOutputRate    float64 // the mean of the output rates just before and just after the sample
 }
 
 // logSpeed compares the samples of a log with the latency model.
@@ -60,7 +60,7 @@ func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 	byEngine := map[*enginelog.Source][]*sampledBatch{}
 	for i := range log.Recent {
 		b := &sampledBatch{Sample: &log.Recent[i]}
-		if b.Stuck { // it times no pass
+		if b.Stuck { // no pass has finished, so there is nothing to time
 			continue
 		}
 		b.contextTokens = cmp.Or(b.Held, b.Usage*cacheTokens)
@@ -99,12 +99,13 @@ func (p *passTimer) speedOf(batches []*sampledBatch, engine string) *LogSpeed {
 	return steady
 }
 
-// Of returns the speed of one engine, or that of all if its own lines are too few.
+// Of returns the speed of one engine, or the overall speed if engine is nil or has too few usable lines.
 func (s *LogSpeed) Of(engine *enginelog.Source) *LogSpeed {
 	return cmp.Or(s.byEngine[engine], s)
 }
 
-// Slowest returns the slowest engine if its factor exceeds the pooled one by 10 %, or else nil. Speed must be known.
+// Slowest returns the slowest engine if its factor exceeds the overall factor by more than 10 %, or else nil. l.Speed
+// must not be nil.
 func (l *LoggedServer) Slowest() (slowest *enginelog.Source) {
 	factor := 1.1 * l.Speed.Factor
 	for _, engine := range l.log.Engines {
@@ -116,8 +117,8 @@ func (l *LoggedServer) Slowest() (slowest *enginelog.Source) {
 	return slowest
 }
 
-// featureHidingSpeed names the feature under which a pass does not give one token to each running request of a sample,
-// or depends on other engines.
+// featureHidingSpeed names a feature that keeps the log from showing the time of a pass, or returns "". With such a
+// feature, a pass does not give exactly one token to each running request of a sample, or it depends on other engines.
 func (f *measuredFleet) featureHidingSpeed(log *enginelog.Log) string {
 	pool := &f.plan.Pools[0]
 	switch fleet := f.baseConfig.Fleet(); {
@@ -147,7 +148,8 @@ type passTimer struct {
 
 const minContextTokens = 16
 
-// predictMs returns the time of a pass that decodes some requests, and computes a chunk of a prompt if that is not 0.
+// predictMs returns the time of a pass that decodes the running requests, whose contexts add up to contextTokens. If
+// chunkTokens is not 0, the pass also computes that many prompt tokens after a prefix of prefixTokens.
 func (p *passTimer) predictMs(running, contextTokens, chunkTokens, prefixTokens float64) float64 {
 	pass := latency.Pass{Window: latency.Window(p.model), Sampled: int64(running)}
 	for range int(running) {
@@ -167,7 +169,8 @@ const minSteadySamples = 2
 
 func steadyPassMs(s *enginelog.Sample) float64 { return 1000 * s.Running / s.Output }
 
-// steadySpeed returns the median of the samples that each time one decode pass, or nil for too few.
+// steadySpeed returns the median speed of the decode-only samples, each of which gives the time of one decode pass. It
+// returns nil if there are too few.
 func (p *passTimer) steadySpeed(batches []*sampledBatch) *LogSpeed {
 	var timesMs, factors, contexts []float64
 	for _, b := range lists.Filter(batches, func(b *sampledBatch) bool { return b.DecodeOnly }) {
@@ -185,8 +188,9 @@ func (p *passTimer) steadySpeed(batches []*sampledBatch) *LogSpeed {
 	}
 }
 
-// SteadyTPOT returns the median time per token of the steady samples in ms, which takes no latency model. It is 0 for
-// too few, and for a pipeline of SGLang, whose lines count the requests of one micro-batch.
+// SteadyTPOT returns the median time per token of the decode-only samples in ms. It needs no latency model. It returns
+// 0 if there are too few samples, and for SGLang with pipeline parallelism, whose lines count the requests of only one
+// micro-batch.
 func SteadyTPOT(log *enginelog.Log) float64 {
 	var timesMs []float64
 	for _, s := range log.Recent {
@@ -201,8 +205,8 @@ func SteadyTPOT(log *enginelog.Log) float64 {
 	return fit.Median(timesMs)
 }
 
-// meanSpeed returns the speed that all samples show together, or nil if they are too few or too noisy. A count is
-// of one moment and a rate is a mean, so only their sums are compared:
+// meanSpeed returns the speed that all samples show together, or nil if they are too few or too noisy. A sample's count
+// of running requests is a snapshot, whereas its rates are means over an interval, so only sums are compared:
 //
 //	expected = running ÷ (decode pass + running × prompt tokens per output token × time that a prompt token adds)
 //	factor   = Σ expected ÷ Σ logged output
@@ -254,9 +258,10 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 	}
 }
 
-// fillFromSurroundingMinute gives each batch what the minute around it shows. Access lines name no engine, so that
-// minute covers all engines of its server. The cache holds a shared prefix once, so a context is at least the mean
-// prompt.
+// fillFromSurroundingMinute sets each batch's prefillPerOutputToken and centeredOutputRate from the samples in the
+// minute around it. Access lines name no engine, so the samples of all engines of the server count. It also raises
+// contextTokens to at least the mean prompt length per running request, because the cache usage counts a shared prefix
+// only once.
 func fillFromSurroundingMinute(batches []*sampledBatch) {
 	const intervalsBefore, intervalsAfter, minRequests = 2, 3, 10
 	byServer := map[*enginelog.Server][]*sampledBatch{}
@@ -280,7 +285,7 @@ func fillFromSurroundingMinute(batches []*sampledBatch) {
 					batch.Running*sumOf(minute, func(n *sampledBatch) float64 { return n.Prompt * n.Seconds })/requests)
 			}
 
-			// Average with the rank's next sample. Without one, next is -1, which selects batch itself.
+			// Average with the rank's next sample. Without one, next is -1, which selects this sample again.
 			next := slices.IndexFunc(serverBatches[i+1:end], func(n *sampledBatch) bool {
 				return n.Rank == batch.Rank
 			})

@@ -27,17 +27,17 @@ import (
 type measuredFleet struct {
 	baseConfig     *config.Base
 	resolvedConfig config.Point
-	plan           *run.Plan // with models
+	plan           *run.Plan // with its latency models built
 
 	statedInstances    int  // 0 unless the user gave their number
 	instancesCoupled   bool // several pools or a shared cache keep the instances from being simulated one by one
-	instancesPerServer int  // how many one server's command starts
+	instancesPerServer int  // the number of instances that one server command starts
 
 	sentTokenIDs bool // the prompts were token ids, which need no tokenizing
 }
 
 // MergeServerReport returns a configuration completed with what its servers report. A correction applies to the
-// roofline, so that replaces a fitted model in the configuration.
+// roofline model, so the roofline replaces any fitted model in the configuration.
 func MergeServerReport(base *config.Base, report *serverinfo.Report) (*config.Base, error) {
 	if base.Written().Latency.Model == "fitted" {
 		base = base.Without("latency.model", "latency.path")
@@ -48,12 +48,12 @@ func MergeServerReport(base *config.Base, report *serverinfo.Report) (*config.Ba
 	return base.WithReport(report)
 }
 
-// resolveFleet resolves a configuration of the servers.
 func resolveFleet(base *config.Base) (*measuredFleet, error) {
 	return resolveFleetWithReport(base, &serverinfo.Report{})
 }
 
-// resolveFleetWithReport is [resolveFleet] with what the servers report.
+// resolveFleetWithReport merges the servers' report into a configuration, resolves it and builds the latency models.
+// All pools must use the roofline model, with the same GPU, model and engine.
 func resolveFleetWithReport(base *config.Base, report *serverinfo.Report) (*measuredFleet, error) {
 	base, err := MergeServerReport(base, report)
 	if err != nil {
@@ -125,7 +125,7 @@ func (f *measuredFleet) countServers() {
 	}
 }
 
-// withSettings returns the servers with some keys changed.
+// withSettings resolves a new fleet from f.baseConfig with some keys changed.
 func (f *measuredFleet) withSettings(assignments ...keys.Assignment) (*measuredFleet, error) {
 	base, err := f.baseConfig.With(assignments...)
 	if err != nil {
@@ -139,13 +139,11 @@ func (f *measuredFleet) statesRequestTime() bool { return f.plan.Pools[0].Latenc
 // configuredFront returns the configured time in front of the engine.
 func (f *measuredFleet) configuredFront() latency.Front {
 	pool := &f.plan.Pools[0]
-	return *cmp.Or(pool.Latency.VaryingFront(pool.Model), &latency.Front{
-		Ms: pool.Latency.Front(pool.Model),
-	})
+	return *cmp.Or(pool.Latency.VaryingFront(pool.Model), &latency.Front{Ms: pool.Latency.Front(pool.Model)})
 }
 
-// routesAtRandom reports whether a load is simulated with the experts that random token ids choose. With those of
-// text, a heavy load is 4 to 6 % slower, which a fit would take for a faster server.
+// routesAtRandom reports whether a load is simulated with the expert routing of random token ids. With the routing of
+// text, the simulation of a heavy load is 4 to 6 % slower, which a fit would mistake for a faster server.
 func (f *measuredFleet) routesAtRandom(l *measurement.Load) bool {
 	pool := &f.plan.Pools[0]
 	return l.RandomTokens && pool.Sharded.Model.MoE() && pool.Latency.Routing == "" && pool.Latency.Experts == nil
@@ -164,7 +162,7 @@ func (f *measuredFleet) correctedPlan(params parameters, randomRouting bool) (_ 
 		pool.Model = nil
 		pool.Latency.Speedup = cmp.Or(pool.Latency.Speedup, 1) / params.factor
 
-		// The factor is that of the passes alone, so cancel its effect on the host time of images.
+		// The factor applies only to the passes, so cancel its effect on the host time of images.
 		imageMs, _ := pool.ImageMs()
 		pool.Latency.ImageMs = new(imageMs / params.factor)
 
@@ -191,7 +189,6 @@ func (f *measuredFleet) correctedPlan(params parameters, randomRouting bool) (_ 
 	return &plan, plan.BuildModels()
 }
 
-// modelWithTerms returns the latency model of a pool with terms.
 func modelWithTerms(p *run.Pool, t terms.Terms) (latency.Model, error) {
 	setup, err := p.Roofline()
 	if err != nil {
@@ -216,8 +213,8 @@ type simulatedLoad struct {
 	partTTFTsMs      []float64 // the median of each part of a rebuilt load
 
 	images      run.ImageCalls
-	imageWaitMs float64 // the median of the part of queueMs that is a wait for the images of others
-	spanMs      float64 // of all parts
+	imageWaitMs float64 // the median wait for the images of other requests; queueMs includes this wait
+	spanMs      float64 // from the first arrival to the last completion, summed over the parts
 }
 
 // timesPair holds the measured and the simulated times of a request.
@@ -231,7 +228,6 @@ type timesPair struct {
 // mostlyQueued reports whether most of the TTFT is spent in a queue, and not just waiting for a running pass.
 func (s *simulatedLoad) mostlyQueued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
 
-// simulateLoads simulates each load with a correction.
 func (f *measuredFleet) simulateLoads(
 	ctx context.Context, loads []*measurement.Load, params parameters,
 ) ([]simulatedLoad, error) {
@@ -280,13 +276,8 @@ func (f *measuredFleet) simulateLoad(
 			}
 		default:
 			result.times = append(result.times, times.Of(row))
-			result.pairs = append(result.pairs, timesPair{
-				times,
-				times.Of(row),
-				row.ArrivalMs,
-				row.InputTokens,
-				row.Images != nil,
-			})
+			result.pairs = append(result.pairs,
+				timesPair{times, times.Of(row), row.ArrivalMs, row.InputTokens, row.Images != nil})
 			span.Add(row.ArrivalMs, row.EndMs, row.OutputTokens)
 			queuesMs = append(queuesMs, row.QueueMs()+imageWaitMs(row))
 			imageWaitsMs = append(imageWaitsMs, imageWaitMs(row))

@@ -16,7 +16,7 @@ type LatencyMetric struct {
 	Of   func(fit.Medians) float64 // 0 if it is unknown
 }
 
-// LatencyMetrics lists them all.
+// LatencyMetrics lists all latencies that a card stores.
 var LatencyMetrics = []LatencyMetric{
 	{"TTFT", func(m fit.Medians) float64 { return m.TTFTMs }},
 	{"TPOT", func(m fit.Medians) float64 { return m.TPOTMs }},
@@ -40,11 +40,8 @@ func (o *Outcome) Misfit() (text string) {
 			if relativeError > worst {
 				worst = relativeError
 				text = fmt.Sprintf("The fit leaves the %s of %s %s off: it predicts %s, but you measured %s.",
-					metric.Name,
-					filepath.Base(point.Data),
-					human.Percent(relativeError),
-					human.Duration(predictedMs),
-					human.Duration(measuredMs))
+					metric.Name, filepath.Base(point.Data), human.Percent(relativeError),
+					human.Duration(predictedMs), human.Duration(measuredMs))
 			}
 		}
 	}

@@ -13,21 +13,21 @@ import (
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
-// Correction is a fit of one factor on all passes, and of one time per request, to what a user has
-// measured. It has terms only from two loads on, because one load cannot tell them apart.
+// Correction is a fit of one factor on all passes, and of one time per request, to what a user has measured. It fits
+// the terms only if there are at least two loads, because one load cannot tell the terms apart.
 type Correction struct {
 	servers *measuredFleet
 	loads   []*measurement.Load
-	heldOut []*measurement.Load // they only check the fit
-	// Findings are those of the inputs. They are stored with those of the fit.
+	heldOut []*measurement.Load // loads that are not fitted, and only check the fit
+	// Findings are about the inputs. [Correction.Solve] stores them with the findings of the fit.
 	Findings metrics.Findings
 }
 
-// PrepareCorrection reads logs and results of benchmarks. base describes their servers, and pace the load of a
-// result that does not state its own.
+// PrepareCorrection reads logs and benchmark results. base describes their servers. pace is the request rate or
+// concurrency for a result that does not state its own.
 //
 // The number of instances is never fitted, because a wrong one fits as well as the right one. A log must name its
-// instances, or the configuration must count them. A benchmark or a replay is taken to have met one instance unless
+// instances, or the configuration must count them. A benchmark or a replay is assumed to have used one instance unless
 // the configuration says otherwise.
 func PrepareCorrection(base *config.Base, paths []string, pace measurement.Pace) (*Correction, error) {
 	return prepareLoads(base, paths, pace, false)
@@ -36,20 +36,18 @@ func PrepareCorrection(base *config.Base, paths []string, pace measurement.Pace)
 // maxSpread is the spread of lengths that lie evenly between 0 and twice their mean.
 const maxSpread = 0.58
 
-// prepareLoads reads the loads. rerun is as in [measurement.Options].
+// prepareLoads does the work of [PrepareCorrection], also for [CheckSpeed]. rerun is as in [measurement.Options].
 func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, rerun bool) (*Correction, error) {
 	var spread *float64
-	if t := base.Written().Trace; t.Spread != nil && t.Input == nil { // with an input, it describes other traffic
+	// With trace.input, the spread describes synthetic traffic and not the measurement.
+	if t := base.Written().Trace; t.Spread != nil && t.Input == nil {
 		spread = t.Spread
 		if !(*spread >= 0 && *spread <= maxSpread) {
-			return nil, usererr.Invalid(
-				"trace.spread",
-				*spread,
-				usererr.Words("from 0 to %v for a benchmark's summary", maxSpread),
-			).
+			return nil, usererr.Invalid("trace.spread", *spread,
+				usererr.Words("from 0 to %v for a benchmark's summary", maxSpread)).
 				Remedy("For a wider spread, remove the setting and give a result that lists each request.")
 		}
-		base = base.Without("trace.spread") // elsewhere it asks for assumed traffic
+		base = base.Without("trace.spread") // left in, this key would ask for synthetic traffic
 	}
 
 	written := base.Written()
@@ -125,7 +123,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 	return correction, measurement.CheckStatedImages(correction.loads, &correction.Findings)
 }
 
-// addLoad takes a load, unless it is a copy of an earlier one, which would then count twice.
+// addLoad appends a load. A copy of an earlier load would count twice, so it gets a note instead.
 func (c *Correction) addLoad(l *measurement.Load) {
 	i := slices.IndexFunc(c.loads, func(other *measurement.Load) bool {
 		return other.Digest == l.Digest && cardMedians(other.Medians) == cardMedians(l.Medians)
@@ -134,17 +132,16 @@ func (c *Correction) addLoad(l *measurement.Load) {
 		c.loads = append(c.loads, l)
 		return
 	}
-	c.Findings.Join(metrics.NoEffect(l.Name, "it is a copy of "+c.loads[i].Name).
-		AtMost(metrics.Note))
+	c.Findings.Join(metrics.NoEffect(l.Name, "it is a copy of "+c.loads[i].Name).AtMost(metrics.Note))
 }
 
-// Opener returns the function Open of a [measurement.Reader] with the user's settings.
+// Opener returns a function for the Open field of a [measurement.Reader], which opens files with the user's settings.
 func Opener(settings config.Trace) func(path string, asLog bool) (trace.Trace, error) {
 	return func(path string, asLog bool) (trace.Trace, error) { return openTrace(settings, path, asLog) }
 }
 
-// openTrace opens a log or a result. The readers of benchmark results refuse a
-// shared prefix, so such a file is opened without it, and [measurement.Read] adds the prefix to its calls.
+// openTrace opens a log or a benchmark result. The readers of benchmark results refuse a shared prefix, so such a file
+// is opened without that setting, and [measurement.Read] adds the prefix to the calls.
 func openTrace(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
 	settings.Path = []string{path}
 	if asLog && settings.Format == formats.Auto {

@@ -14,8 +14,8 @@ import (
 
 // Replays are the runs of a measurement, whose prompts share nothing.
 type Replays struct {
-	Fitted  []string // their folders
-	HeldOut string   // the folder of the one that only checks the fit
+	Fitted  []string // the folders of the runs to fit
+	HeldOut string   // the folder of the run that only checks the fit
 	IDs     bool     // the prompts were token ids, and not text
 	Random  bool     // as [measurement.Load].RandomTokens
 }
@@ -33,7 +33,7 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 
 	for _, l := range c.loads {
 		l.RandomTokens = r.Random
-		l.Shares = true // it is known what they share
+		l.Shares = true // the prefix sharing is known (there is none), so the fit need not look for hidden hits
 	}
 
 	// New prompts have no hits, whether or not the server counts them.
@@ -44,7 +44,8 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 	return c, nil
 }
 
-// predictHeldOut simulates loads that were not fitted, without and with the correction. The card gets their errors.
+// predictHeldOut simulates loads that were not fitted, without and with the correction. It stores the errors of the
+// corrected simulation in card.
 func (f *fitter) predictHeldOut(
 	ctx context.Context, loads []*measurement.Load, card *fit.Card,
 ) (points []fit.PointCard, err error) {

@@ -12,10 +12,10 @@ import (
 // This file compares a load with its simulation request by request. One factor can match the medians of
 // almost any load, but not each part of it. All statistics are NaN for too few requests, or for a summary.
 
-// minRequestsInPart is the number of requests from which a part of a load has a median worth comparing.
+// minRequestsInPart is the fewest requests that a part of a load needs for its median to be worth comparing.
 const minRequestsInPart = 12
 
-// medianOf returns the median of the values that are not NaN.
+// medianOf returns the median of the values that are not NaN, or NaN if there are fewer than minRequestsInPart.
 func medianOf(pairs []timesPair, value func(timesPair) float64) float64 {
 	var known []float64
 	for _, p := range pairs {
@@ -29,7 +29,8 @@ func medianOf(pairs []timesPair, value func(timesPair) float64) float64 {
 	return fit.Median(known)
 }
 
-// splitRequests sorts the requests of a load by a key, and divides them evenly.
+// splitRequests sorts the requests of a load by a key, and divides them evenly into count parts. The parts are empty if
+// the load has too few requests.
 func (s *simulatedLoad) splitRequests(l *measurement.Load, count int, key func(timesPair) float64) [][]timesPair {
 	parts := make([][]timesPair, count)
 	if len(l.Times) < count*minRequestsInPart {
@@ -57,10 +58,10 @@ func (s *simulatedLoad) periodRatios(l *measurement.Load) (ratios []float64) {
 	return ratios
 }
 
-// promptRatio compares how fast the measured and the simulated TTFT grow with the prompt. If the longest third of
-// the prompts takes 300 ms longer than the shortest in the log, and 200 ms longer in the simulation, it is 1.5.
-// The time per request cancels out. It is NaN if the prompts hardly differ, or if queues or cache hits hide their
-// time.
+// promptRatio compares how fast the measured and the simulated TTFT grow with the prompt. If the longest third of the
+// prompts takes 300 ms longer than the shortest third in the log, and 200 ms longer in the simulation, the ratio is
+// 1.5. The time per request cancels out. The ratio is NaN if the prompts hardly differ, or if queues or cache hits hide
+// the prefill time.
 func (s *simulatedLoad) promptRatio(l *measurement.Load) float64 {
 	length := func(p timesPair) float64 { return float64(p.inputTokens) }
 	thirds := s.splitRequests(l, 3, length)

@@ -18,7 +18,7 @@ const (
 	Below  Position = "below"
 )
 
-// Expectation sets a measured metric beside its prediction, and the range expected of real servers.
+// Expectation holds a measured metric, its prediction, and the range expected of real servers.
 type Expectation struct {
 	Measured float64  `json:"measured"`
 	Expected float64  `json:"expected"`
@@ -43,8 +43,8 @@ func newExpectation(value, expected, low, high float64) *Expectation {
 
 func (e *Expectation) hasPosition(p Position) bool { return e != nil && e.Position == p }
 
-// Speed says whether servers were as fast as expected under one load. The latencies are in ms, and of
-// the [measurement.Load.Statistic].
+// Speed says whether servers were as fast as expected under one load. The latencies are in ms, and
+// [measurement.Load.Statistic] says whether they are medians or means.
 type Speed struct {
 	Load *measurement.Load `json:"-"`
 	Name string            `json:"name"`
@@ -86,8 +86,8 @@ func (s *Speed) Outran() bool {
 	return s.Throughput != nil && s.Throughput.Measured > warningFactor*s.Throughput.High
 }
 
-// farFactor is how far outside its range a metric must lie to overrule the primary latency. The ranges of TTFT and
-// throughput are often missed by less, since clients fall into lockstep and a few long outputs stretch a benchmark.
+// farFactor is how far outside its range a metric must lie to overrule the primary latency. TTFT and throughput often
+// miss their ranges by less, since clients fall into lockstep and a few long outputs prolong a benchmark.
 const farFactor = 3
 
 // Early reports whether the first tokens came far sooner than their range allows, as after hits in a prefix cache.
@@ -137,13 +137,12 @@ func (s *Speed) setVerdicts(serviceMs float64) {
 	s.Stalled = s.Throughput.hasPosition(Below) &&
 		s.Stretch() > farFactor*s.Throughput.Expected/s.Throughput.Low
 	s.Overload = s.Load.Figures.Overload(s.Load.Pace, float64(serviceMs*slowdown))
-	s.Normal = primary.hasPosition(Within) && !s.Queued &&
-		!s.Stalled && !s.Outran() && !s.Early()
+	s.Normal = primary.hasPosition(Within) && !s.Queued && !s.Stalled && !s.Outran() && !s.Early()
 }
 
-// allowForTail lowers the range of the throughput for a summary whose outputs were uneven, as a mean length that is no
-// whole number shows. Such a run lasts until its longest output ends, and of n outputs with exponential lengths, that
-// is about ln n times the mean.
+// allowForTail lowers the throughput's lower bound for a summary whose output lengths varied, which a fractional mean
+// length reveals. Such a run lasts until its longest output ends. Of n outputs with exponentially distributed lengths,
+// the longest is about ln n times the mean.
 func (s *Speed) allowForTail() {
 	f, e := &s.Load.Figures, s.Throughput
 	isUneven := isSummary(s.Load) && f.OutputTokens != math.Round(f.OutputTokens)

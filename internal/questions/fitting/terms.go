@@ -13,15 +13,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 )
 
-// The standard deviations of a fit of the terms. All but the last are of logarithms.
+// The standard deviations that the fit of the terms assumes. Except for requestStdDevMs, they apply to logarithms.
 const (
 	tpotStdDev, ttftStdDev = 0.03, 0.15
-	termStdDev             = 0.35 // of each term from the mean of the three, which is free
+	termStdDev             = 0.35 // of each term from the mean of the three; the mean has no prior
 	requestStdDevMs        = 30   // of the time per request from the configured one
 )
 
-// gatewayMs is how much longer than configured the fit of the factor must find the time per request, to show a gateway
-// or a network. Its value then takes the place of the configured one.
+// gatewayMs is the threshold for detecting a gateway or a network. If the fit without terms finds a time per request
+// that exceeds the configured time by more than this, the fitted time replaces the configured one as the prior.
 const gatewayMs = 2 * requestStdDevMs
 
 // curvePoint holds the logarithms of the terms, and then the change of the time per request in units of
@@ -33,14 +33,14 @@ const requestTimeIndex = 3
 // residual is an error in standard deviations.
 type residual struct {
 	value         float64
-	isMeasurement bool // it compares a measurement, and is no prior
-	// longTailed gives it Student's t with four degrees of freedom in place of the normal distribution. A queue or a
-	// gateway that the configuration lacks then cannot bend the terms.
+	isMeasurement bool // false for the residual of a prior
+	// longTailed selects Student's t with four degrees of freedom in place of the normal distribution. A queue or a
+	// gateway that the configuration lacks then cannot distort the terms.
 	longTailed bool
 }
 
 // lossAndWeight returns the loss of a residual, and the weight of its square in a Gauss-Newton step. noise multiplies
-// the deviations of measurements.
+// the standard deviations of measurements.
 func (r residual) lossAndWeight(noise float64) (loss, weight float64) {
 	variance := 1.0
 	if r.isMeasurement {
@@ -53,7 +53,6 @@ func (r residual) lossAndWeight(noise float64) (loss, weight float64) {
 	return square, 1 / variance
 }
 
-// curveEstimate is a point with its residuals.
 type curveEstimate struct {
 	point     curvePoint
 	residuals []residual
@@ -67,8 +66,9 @@ func (e curveEstimate) loss(noise float64) (sum float64) {
 	return sum
 }
 
-// noiseScale returns by how much the deviations of the measurements shrink. Only measurements to spare can show that a
-// server follows the curve more closely than usual, and the priors then pull less.
+// noiseScale returns a factor of at most 1 on the standard deviations of the measurements. If a server follows the
+// curve more closely than usual, the factor is smaller, so the priors weigh less. Showing that takes at least three
+// more measurements than there are parameters.
 func (e curveEstimate) noiseScale() float64 {
 	const minScale, minSpare = 0.1, 3
 	squares, spare := 0.0, -len(e.point)
@@ -85,16 +85,16 @@ func (e curveEstimate) noiseScale() float64 {
 	return min(max(math.Sqrt(squares/float64(spare)), minScale), 1)
 }
 
-// curveFit is a running fit of the terms and the time per request.
+// curveFit holds the state of a fit of the terms and the time per request.
 type curveFit struct {
 	*fitter
-	startParams              parameters // the fit of the factor alone
+	startParams              parameters // the result of the fit without terms
 	tpotLoads, ttftLoads     []int      // indexes of the loads whose TPOT or TTFT counts
-	requestMs                float64    // as configured, or that of a gateway
+	requestMs                float64    // the prior of the time per request: see gatewayMs
 	lowerBounds, upperBounds curvePoint
 }
 
-// fitTerms fits the terms if there are different loads with a TPOT, and all pools would get them.
+// fitTerms fits the terms if at least two different loads have a TPOT, and the terms would apply to all pools.
 func (f *fitter) fitTerms(ctx context.Context, uncorrected []simulatedLoad) error {
 	const bound = 2 // no term goes beyond e² or below its inverse
 	curve := &curveFit{
@@ -132,15 +132,16 @@ func (f *fitter) fitTerms(ctx context.Context, uncorrected []simulatedLoad) erro
 	return curve.solve(ctx)
 }
 
-// inOpenQueue reports whether the TTFT of a load is the queue of an open loop, which depends more on its arrivals than
-// on the passes. A queue that only the simulation has, with the real arrivals, shows that its passes are too slow.
+// inOpenQueue reports whether a load's TTFT is mostly queueing in an open loop, which depends more on the arrivals than
+// on the passes. It returns false if the real arrivals queue only in the simulation, because that shows that the
+// simulated passes are too slow.
 func (f *fitter) inOpenQueue(i int) bool {
 	l, simulated := f.loads[i], &f.simulatedLoads[i]
 	mayBeReal := l.Rebuilt || l.Medians.TTFTMs > simulated.medians.TTFTMs-float64(simulated.queueMs/2)
 	return simulated.mostlyQueued() && mayBeReal && l.Pace.Concurrency == 0
 }
 
-// isSameLoad reports whether two loads repeat each other, to judge by their simulations.
+// isSameLoad reports whether two loads are repetitions: they have the same pace, and about the same simulated times.
 func (f *fitter) isSameLoad(simulated []simulatedLoad, i, j int) bool {
 	const maxTPOTRatio, maxTTFTRatio = 1.03, 1.25
 	a, b := simulated[i].medians, simulated[j].medians
@@ -149,7 +150,8 @@ func (f *fitter) isSameLoad(simulated []simulatedLoad, i, j int) bool {
 		!deviatesBeyond(a.TTFTMs/b.TTFTMs, maxTTFTRatio)
 }
 
-// differsFromFirst reports whether a pool has another layout or number format than the first, which a card names.
+// differsFromFirst reports whether a pool differs in layout, number formats or draft from the first pool, which is the
+// one that a card describes.
 func (f *measuredFleet) differsFromFirst(p run.Pool) bool {
 	first := &f.plan.Pools[0]
 	a, b := first.Sharded, p.Sharded
@@ -189,7 +191,8 @@ func (c *curveFit) evaluate(ctx context.Context, point curvePoint) (curveEstimat
 	}
 
 	for _, i := range c.tpotLoads {
-		estimate.residuals = append(estimate.residuals, residual{value: c.logRatio(i, tpot) / tpotStdDev, isMeasurement: true})
+		estimate.residuals = append(estimate.residuals,
+			residual{value: c.logRatio(i, tpot) / tpotStdDev, isMeasurement: true})
 	}
 	for _, i := range c.ttftLoads {
 		estimate.residuals = append(estimate.residuals, residual{
@@ -201,8 +204,9 @@ func (c *curveFit) evaluate(ctx context.Context, point curvePoint) (curveEstimat
 	return estimate, nil
 }
 
-// logRatio returns the logarithm of a load's measured metric over the simulated one. The median of a few requests
-// jumps when one of them meets another prompt, so a load that lists them is compared by trimmed means.
+// logRatio returns the logarithm of the ratio of a load's measured metric to the simulated one. The median of a few
+// requests jumps when one of them overlaps with another prompt, so a load with per-request times is compared by trimmed
+// means.
 func (c *curveFit) logRatio(i int, m metric) float64 {
 	if isSummary(c.loads[i]) {
 		return portablemath.Ln(c.measuredOverSimulated(i, m))
@@ -245,7 +249,7 @@ func (c *curveFit) solve(ctx context.Context) error {
 	return err
 }
 
-// improve returns an estimate with a lower loss, or from if it finds none.
+// improve returns an estimate with a lower loss. If it finds none, it returns the current estimate.
 func (c *curveFit) improve(ctx context.Context, current curveEstimate, noise float64) (curveEstimate, error) {
 	const maxStep = 0.7 // of a term
 	step, err := c.gaussNewtonStep(ctx, current, noise)

@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// estimateTokenTime sets the tokenizing time per prompt token, which stays 0 if a constant time per request will do.
+// estimateTokenTime sets the tokenizing time per prompt token, which stays 0 if a constant time per request is enough.
 // A constant cannot exceed the TTFT of the shortest prompts, so it fails where long prompts hit the prefix cache and
-// tokenizing is much of their TTFT. It will do if it misses less than a tenth of the median TTFT.
+// tokenizing is much of their TTFT. A constant is enough if its error is less than a tenth of the median TTFT.
 func (f *fitter) estimateTokenTime(ctx context.Context) error {
 	pool := &f.plan.Pools[0]
 	front := pool.Latency.VaryingFront(pool.Model)

@@ -15,7 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Health is the answer to "is the server of this log healthy, and what limits it?". It has the fields of a [Speed].
+// Health is the answer to "is the server of this log healthy, and what limits it?". Like [Speed], it embeds a
+// [fitting.Check], so the two share their main JSON keys.
 type Health struct {
 	Text   string `json:"text"`
 	Normal *bool  `json:"normal"` // nil if the log shows neither a fault nor the speed
@@ -39,15 +40,14 @@ type LogFacts struct {
 	Speed *fitting.LogSpeed `json:"speed,omitempty"`
 }
 
-// OfEngineLog judges the server of a log. base says what the log does not, and is nil if the user says nothing.
-// An error ends in what the log alone shows.
+// OfEngineLog checks the health of the server that wrote a log. base supplies the settings that the log lacks, and is
+// nil if the user gave none. The message of an error ends with what the log alone shows.
 func OfEngineLog(ctx context.Context, base *config.Base, log *enginelog.Log) (*Health, error) {
 	stated := statedLimits(base, log)
 	h, err := newHealth(ctx, base, log, stated)
 	switch {
 	case err != nil:
-		// Repeat without the configuration, which is all that can fail, so that the error can include what the log
-		// alone shows.
+		// Without a configuration, newHealth cannot fail.
 		h, _ = newHealth(ctx, nil, log, stated)
 		for _, r := range h.WouldFit {
 			h.Text += " It would fit with " + r.Flags + "."
@@ -82,15 +82,13 @@ func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, state
 	case !log.Ready:
 		err = h.explainFailedStart(base, log)
 	case base == nil:
-		h.Text = human.Join(" ", h.reportQueue(log, stated),
-			h.hitsAdvice(log), steadyTPOTText(log))
+		h.Text = human.Join(" ", h.reportQueue(log, stated), h.hitsAdvice(log), steadyTPOTText(log))
 	default:
 		err = h.checkAgainstConfig(ctx, base, log)
 	}
 
 	// Crashes, hangs and stalls open the text, and can overrule a normal speed.
-	h.Text = human.Join(" ", h.reportCrashes(log),
-		h.reportHang(log), h.reportStalls(log), h.Text)
+	h.Text = human.Join(" ", h.reportCrashes(log), h.reportHang(log), h.reportStalls(log), h.Text)
 	if h.Log.Limit != "" {
 		h.Normal = new(false)
 	}
@@ -122,7 +120,8 @@ func (h *Health) checkAgainstConfig(ctx context.Context, base *config.Base, log 
 	return nil
 }
 
-// reportSpeed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
+// reportSpeed says whether the forward passes are as fast as expected, on the slowest engine if one stands out. If the
+// log shows a speed, it also sets h.Log.Speed and h.Normal.
 func (h *Health) reportSpeed(server *fitting.LoggedServer, log *enginelog.Log) string {
 	if server.Speed == nil {
 		return human.Join(" ", steadyTPOTText(log), "The log does not show whether the speed is normal, because",
@@ -163,7 +162,8 @@ var engineTerms = map[string]struct{ name, sequences, memory, budget string }{
 	enginelog.SGLang: {"SGLang", "max_running_requests", "--mem-fraction-static", "--chunked-prefill-size"},
 }
 
-// LogTable says what a log was taken for. server is nil without a configuration.
+// LogTable shows how a log was interpreted: the server, its KV cache, and what the log covers. server is nil without a
+// configuration.
 func LogTable(log *enginelog.Log, server *fitting.LoggedServer) (table page.Table) {
 	var deployment, cache, requests, engines string
 	if log.CacheTokens > 0 {
@@ -219,6 +219,5 @@ func (h *Health) WriteText(w io.Writer) error {
 		err = cmp.Or(err, h.Limits.WriteChanges(w))
 		fmt.Fprintln(w)
 	}
-	return cmp.Or(err,
-		page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
+	return cmp.Or(err, page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
 }

@@ -25,13 +25,12 @@ import (
 type Remedy struct {
 	Flags    string   `json:"flags"`    // of the server
 	Settings []string `json:"settings"` // as --set takes them
-	Basis    string   `json:"basis"`    // logged, if the engine itself says so, or estimated
+	Basis    string   `json:"basis"`    // "logged" if the engine's own error suggests the change, otherwise "estimated"
 }
 
 // maxAdvisedUtilization is the highest GPU memory utilization that a remedy suggests.
 const maxAdvisedUtilization = 0.95
 
-// settingChange gives a key another value.
 type settingChange struct {
 	key   string
 	value any
@@ -74,7 +73,7 @@ func (h *Health) explainFailedStart(base *config.Base, log *enginelog.Log) error
 		return err
 	}
 
-	h.Log.Engine = cmp.Or(log.Engine, base.Written().Engine.Backend) // PyTorch's error names none
+	h.Log.Engine = cmp.Or(log.Engine, base.Written().Engine.Backend) // PyTorch's error names no engine
 	start, err := newFailedStart(base, memory)
 	if err != nil {
 		return err
@@ -82,7 +81,7 @@ func (h *Health) explainFailedStart(base *config.Base, log *enginelog.Log) error
 
 	if d := start.deploymentWith(); d != nil {
 		h.Server = d.Describe() + ", " + d.Engine.Rules
-		if !memory.Lacking && d.ContextThatFits() == 0 { // the remedies do not tell the reason
+		if !memory.Lacking && d.ContextThatFits() == 0 { // the remedies would not show why it cannot start
 			h.Findings.Join(d.StartUp("")...)
 		}
 	}
@@ -111,7 +110,8 @@ func shortageText(m *enginelog.Memory, engine string, served bool) string {
 	return "The KV cache had too little room: a higher " + flag + " gives it more."
 }
 
-// addMemoryEstimate adds what the plan of the memory says of a failed start.
+// addMemoryEstimate adds to h.Text whether the server fits by the memory estimate. Unless the estimate contradicts the
+// log or finds no problem, it also adds the changes that would fit.
 func (h *Health) addMemoryEstimate(start *failedStart, logged *enginelog.Memory) {
 	switch fits := start.fits(); {
 	case fits && !logged.Lacking:
@@ -135,7 +135,7 @@ func (h *Health) addMemoryEstimate(start *failedStart, logged *enginelog.Memory)
 	}
 }
 
-// failedStart tries other settings on a server.
+// failedStart is a server that did not start. Its methods estimate whether other settings would fit in memory.
 type failedStart struct {
 	base              *config.Base
 	memoryUtilization float64
@@ -203,17 +203,18 @@ func (s *failedStart) fits(changes ...settingChange) bool {
 	return d != nil && d.Refusals() == nil
 }
 
-// contextDiffersFrom reports whether the logged cache would hold a context far from the logged one, as for another
-// model.
+// contextDiffersFrom reports whether the longest context that fits by the estimate is far from the one that the engine
+// logged. That happens, for example, if the configuration names another model.
 func (s *failedStart) contextDiffersFrom(loggedContext float64) bool {
 	const tolerance = 0.25
 	d := s.deploymentWith()
-	isComparable := d != nil && loggedContext > 0 && !capacity.Hybrid(d.Sharded) // the room for windows varies by version
+	// Hybrid models are left out, because the room for their sliding windows varies by engine version.
+	isComparable := d != nil && loggedContext > 0 && !capacity.Hybrid(d.Sharded)
 	return isComparable && math.Abs(float64(d.Longest())/loggedContext-1) > tolerance
 }
 
-// remedies returns the smallest change of each setting that fits. If a shorter context alone does not, a change may
-// come with one.
+// remedies returns, for each setting, the smallest change that makes the server fit. If a shorter context alone is not
+// enough, a change may be combined with a shorter context.
 func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingChange) {
 	tp := s.base.Written().Engine.TensorParallelSize
 	stepsBySetting := [][]settingChange{
@@ -250,10 +251,7 @@ func (s *failedStart) remedies(logged *enginelog.Memory) (remedies [][]settingCh
 func remediesTable(remedies []Remedy) page.Table {
 	t := page.Table{Title: "Each of these would fit:"}
 	for _, r := range remedies {
-		t.Add(page.Cell{Text: r.Flags}, page.Cell{
-			Text:  "as " + r.Basis,
-			Style: page.Words,
-		})
+		t.Add(page.Cell{Text: r.Flags}, page.Cell{Text: "as " + r.Basis, Style: page.Words})
 	}
 	return t
 }

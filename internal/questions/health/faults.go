@@ -12,10 +12,12 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// reportCrashes reports the worst crash of any server, and counts the others. A failed attempt to start is named, but
-// is no fault of the start after it. No error is quoted, since it may hold a prompt.
+// reportCrashes describes the worst crash of any server, counts the crashes, and updates h.Normal and h.Log.Limit. A
+// failed start that was followed by a restart is mentioned, but does not make the server abnormal. No error message is
+// quoted, since it may contain a prompt.
 func (h *Health) reportCrashes(log *enginelog.Log) string {
-	deaths := lists.Filter(log.Deaths, func(d enginelog.Death) bool { return d.Served || log.Ready }) // see explainFailedStart
+	// If no server ever became ready, explainFailedStart reports the failed starts.
+	deaths := lists.Filter(log.Deaths, func(d enginelog.Death) bool { return d.Served || log.Ready })
 	if len(deaths) == 0 {
 		return ""
 	}
@@ -67,8 +69,9 @@ func (h *Health) reportCrashes(log *enginelog.Log) string {
 // hangSeconds is the time without a token after which an engine counts as hanging.
 const hangSeconds = 30
 
-// longestHang returns an engine's stuck samples in a row that last longest, or nil. Fewer than hangSeconds count only
-// at its end, because vLLM V1 logs one such line and then falls silent (LoggingStatLogger.log).
+// longestHang returns the longest-lasting sequence of consecutive stuck samples of any engine, or nil. A sequence
+// shorter than hangSeconds counts only at the end of the engine's log, because vLLM V1 logs one such line and then
+// falls silent (LoggingStatLogger.log).
 func longestHang(log *enginelog.Log) (longest []enginelog.Sample) {
 	stuckByEngine := map[*enginelog.Source][]enginelog.Sample{}
 	consider := func(stuck []enginelog.Sample, minSeconds float64) {
@@ -99,7 +102,8 @@ func secondsOf(samples []enginelog.Sample) (seconds float64) {
 	return seconds
 }
 
-// reportHang reports an engine that computed nothing for its requests, or returns "".
+// reportHang describes an engine that computed nothing although it had requests, or returns "". A hang of at least
+// hangSeconds sets h.Normal to false.
 func (h *Health) reportHang(log *enginelog.Log) string {
 	stuck := longestHang(log)
 	if stuck == nil {
@@ -118,8 +122,9 @@ func (h *Health) reportHang(log *enginelog.Log) string {
 	return fmt.Sprintf("The server hung%s: %s.", where, fact)
 }
 
-// reportStalls reports the engine on which long prompts most often hold up the other requests, or returns "". A line
-// counts if a prompt is in work and a token takes several times as long as between prompts.
+// reportStalls describes the engine on which long prompts most often delay the other requests, and sets h.Normal to
+// false. It returns "" if such stalls are rare on all engines. A sample is a stall if a prefill is in progress and a
+// token takes several times as long as without prefills.
 func (h *Health) reportStalls(log *enginelog.Log) string {
 	const stallFactor, assumedTPOTMs, minFraction = 4, 50, 0.05
 	slowMs := stallFactor * cmp.Or(fitting.SteadyTPOT(log), assumedTPOTMs)
@@ -143,6 +148,5 @@ func (h *Health) reportStalls(log *enginelog.Log) string {
 	h.Normal = new(false)
 	return fmt.Sprintf("Long prompts interrupted the decoding of other requests%s, which got %.1f tokens/s each in %d of %d logging intervals. "+
 		"A lower --max-num-batched-tokens shortens such stalls, at some cost in TTFT.",
-		onEngine(log.NameOf(worst)), fit.Median(rates[worst]),
-		len(rates[worst]), worst.Busy)
+		onEngine(log.NameOf(worst)), fit.Median(rates[worst]), len(rates[worst]), worst.Busy)
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// queueLimits are the settings of a server that bear on its queue. Zero values are unknown.
+// queueLimits are the settings of a server that affect its queue. Zero values are unknown.
 type queueLimits struct {
 	maxNumSeqs         int
 	maxRequestFraction float64 // the fraction of the KV cache that one request may take
 }
 
-// statedLimits returns the limits that need no GPU and no model. base may be nil.
+// statedLimits returns the limits that the user or the log states, which need no GPU or model to derive. base may be
+// nil.
 func statedLimits(base *config.Base, log *enginelog.Log) (l queueLimits) {
 	if base != nil && base.Mentions(tunable.MaxNumSeqs) {
 		l.maxNumSeqs = base.Written().Engine.MaxNumSeqs
@@ -33,9 +34,8 @@ func statedLimits(base *config.Base, log *enginelog.Log) (l queueLimits) {
 
 func limitsOf(p *run.Pool) queueLimits {
 	return queueLimits{
-		maxNumSeqs: p.Engine.MaxNumSeqs,
-		maxRequestFraction: float64(*cmp.Or(p.Engine.MaxModelLen, new(0))) /
-			float64(p.Longest()),
+		maxNumSeqs:         p.Engine.MaxNumSeqs,
+		maxRequestFraction: float64(*cmp.Or(p.Engine.MaxModelLen, new(0))) / float64(p.Longest()),
 	}
 }
 
@@ -47,8 +47,9 @@ const (
 	memoryLimit = "memory"
 )
 
-// reportQueue says whether requests wait, and what is full at the worst engine. It sets that as the limit, but claims
-// no cause: an overloaded server fills its batch or its cache whatever it lacks.
+// reportQueue says whether requests wait. For an overloaded server, it says which resource is full on the worst engine,
+// and stores that resource in h.Log.Limit. It claims no cause, because an overloaded server fills its batch or its
+// cache whatever the real bottleneck is.
 func (h *Health) reportQueue(log *enginelog.Log, limits queueLimits) string {
 	overloaded := log.Overloaded()
 	switch {
@@ -86,17 +87,20 @@ func onEngine(name string) string {
 	return " on " + name
 }
 
-// whatIsFull returns the limit that one engine has reached while requests wait, and that in words.
+// whatIsFull returns the limit that one engine has reached while requests wait, and a clause that describes it.
 func whatIsFull(log *enginelog.Log, limits queueLimits) (limit, text string) {
 	const tolerance, fullUsage, assumedRequestFraction = 0.1, 0.9, 0.5
 	maxNumSeqs := cmp.Or(log.Sequences, log.Argument("max_num_seqs").Num, float64(limits.maxNumSeqs))
 	running, usage, isBlocked := loadWhileQueued(log)
 	limitName := engineTerms[log.Engine].sequences
 
+	// Without a known max_num_seqs, a larger batch at another time shows free slots. So do recounted hits, because vLLM
+	// makes no attempt to admit a request at max_num_seqs.
 	hasFreeSlots := maxNumSeqs > 0 || running < (1-tolerance)*log.MostRunning || recountsHits(log)
 	fitsAnother := usage+usage/max(1, running) <= 1
 
-	// With free slots and no prompt in work, only memory holds a request back, unless it awaits another server's KV.
+	// With free slots and no prefill in progress, only memory holds a request back, unless it awaits another server's
+	// KV.
 	nextIsTooLong := isBlocked &&
 		usage+cmp.Or(limits.maxRequestFraction, assumedRequestFraction) > 1 &&
 		!log.HandsOver()
@@ -116,9 +120,9 @@ func whatIsFull(log *enginelog.Log, limits queueLimits) (limit, text string) {
 	return loadLimit, text
 }
 
-// loadWhileQueued returns the usual running requests and cache usage while others wait, and whether those are blocked
-// half of the time. Medians disregard the lines in which the server still fills up. Of a queue before the recent
-// samples, only the means are known.
+// loadWhileQueued returns the median number of running requests and the median cache usage while requests wait, and
+// whether the waiting requests are blocked at least half of that time. Medians ignore the samples in which the server
+// is still filling up. If the queue came before the recent samples, only the means are known, so it returns those.
 func loadWhileQueued(log *enginelog.Log) (running, usage float64, isBlocked bool) {
 	var runningCounts, usages []float64
 	blocked := 0
@@ -138,7 +142,8 @@ func loadWhileQueued(log *enginelog.Log) (running, usage float64, isBlocked bool
 	return fit.Median(runningCounts), fit.Median(usages), 2*blocked >= len(runningCounts)
 }
 
-// hitRate returns the median of the busy lines, or nil if they have none.
+// hitRate returns the median prefix cache hit rate of the recent samples with running requests, or nil if none has a
+// rate.
 func hitRate(log *enginelog.Log) *float64 {
 	var rates []float64
 	for _, s := range log.Recent {
@@ -152,11 +157,13 @@ func hitRate(log *enginelog.Log) *float64 {
 	return new(fit.Median(rates))
 }
 
+// recountsHits reports whether the server counts a waiting request in its hit rate at each attempt to admit it.
 func recountsHits(log *enginelog.Log) bool {
 	return slices.ContainsFunc(log.Recent, func(s enginelog.Sample) bool { return s.Recounted })
 }
 
-// hitsAdvice returns the advice on a low hit rate beside a queue, or "". Hits cost less than GPUs.
+// hitsAdvice returns advice if requests queue for KV cache or capacity and the prefix cache hit rate is low, or else
+// "". Raising the hit rate is cheaper than adding GPUs.
 func (h *Health) hitsAdvice(log *enginelog.Log) string {
 	const lowHitRate = 0.1
 	rate := hitRate(log)

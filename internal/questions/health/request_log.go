@@ -19,7 +19,7 @@ import (
 // Log is the explanation of one load whose servers are not described. A result without the starts of its requests
 // has no Diagnosis.
 type Log struct {
-	Name string `json:"name,omitempty"` // set if there are several
+	Name string `json:"name,omitempty"` // set if the input has several loads
 	*diagnose.Diagnosis
 	Text     string           `json:"text"`
 	Findings metrics.Findings `json:"findings"`
@@ -97,7 +97,7 @@ func summarize(m measurement.Figures, load runs.Load, slo *metrics.SLA) (sentenc
 	return sentences
 }
 
-// WriteText prints the explanations. A note that the last one has too appears only there.
+// WriteText prints the explanations. A note that the last explanation also has is printed only there.
 func (l *Log) WriteText(w io.Writer) (err error) {
 	explanations := append([]*Log{l}, l.Others...)
 	last := explanations[len(explanations)-1]

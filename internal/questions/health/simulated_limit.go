@@ -21,8 +21,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// simulateLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit
-// only if lifting it helps. An error says why the limit stays untested.
+// simulateLimit simulates the server of an overloaded engine under its logged traffic, sets h.Log.Limit and h.Limits,
+// and returns the explanation. A setting counts as the limit only if raising it helps. An error says why the limit
+// could not be tested.
 func (h *Health) simulateLimit(
 	ctx context.Context, server *fitting.LoggedServer, log *enginelog.Log, engine *enginelog.Source,
 ) (string, error) {
@@ -36,8 +37,7 @@ func (h *Health) simulateLimit(
 
 	pool := server.Pool()
 	maxTokens := int(pool.Longest())
-	rebuilt, err := traffic.OfSamples(
-		log, samples, min(maxTokens, *cmp.Or(pool.Engine.MaxModelLen, &maxTokens)))
+	rebuilt, err := traffic.OfSamples(log, samples, min(maxTokens, *cmp.Or(pool.Engine.MaxModelLen, &maxTokens)))
 	if err != nil {
 		return "", errors.New("the log does not give the traffic for a simulation")
 	}
@@ -86,8 +86,8 @@ func (h *Health) simulateLimit(
 	return text + ".", nil
 }
 
-// samplesAroundPeak returns the samples of an engine's server around its longest queue, so that a long log is quick
-// too.
+// samplesAroundPeak returns the samples of an engine's server around its longest queue, so that the simulation stays
+// quick even for a long log.
 func samplesAroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog.Sample {
 	const maxRequests = 2500 // on each side
 	samples := lists.Filter(log.Recent, func(s enginelog.Sample) bool { return s.Server == engine.Server })
@@ -108,8 +108,8 @@ func samplesAroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog
 	return samples[first:end]
 }
 
-// findLimit lifts the limit on running requests, and doubles the blocks of the KV cache. An FP8 cache would not test
-// its size, because it also shortens the passes.
+// findLimit tests what limits a server, by simulating it once with a higher max_num_seqs and once with twice the KV
+// blocks. An FP8 cache would not isolate the effect of the cache size, because it also shortens the passes.
 func findLimit(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs int) (limit, text string, err error) {
 	const usualSeqs = 256
 	baseline, err := simulateWithLimits(ctx, base, t, maxNumSeqs, 1)
@@ -137,10 +137,10 @@ func findLimit(ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs
 		"The limit is the load: in a simulation, neither a higher max_num_seqs nor twice the KV cache helps. Add servers: reprise recommend says how many.", nil
 }
 
-// simulationResult holds the mean TTFT and the output tokens per ms of a simulation.
+// simulationResult holds a simulation's mean TTFT, its output tokens per ms, and its longest wait for admission.
 type simulationResult struct{ ttftMs, throughput, maxWaitMs float64 }
 
-// gainText says how an outcome is better than an earlier one, or returns "" if it is not clearly so.
+// gainText says how r improves on an earlier result, or returns "" if there is no clear gain.
 func (r simulationResult) gainText(before simulationResult) string {
 	switch {
 	case 2*r.ttftMs <= before.ttftMs:
@@ -153,8 +153,8 @@ func (r simulationResult) gainText(before simulationResult) string {
 
 func (r simulationResult) improvesOn(before simulationResult) bool { return r.gainText(before) != "" }
 
-// simulateWithLimits runs a server with a max_num_seqs and a multiple of its KV cache, whether or not its GPU has room
-// for that.
+// simulateWithLimits simulates a server with a given max_num_seqs and a multiple of its KV cache, even if its GPU has
+// no room for such a cache.
 func simulateWithLimits(
 	ctx context.Context, base *config.Base, t trace.Trace, maxNumSeqs, cacheMultiple int,
 ) (result simulationResult, err error) {

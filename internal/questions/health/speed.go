@@ -1,8 +1,9 @@
-// Package health writes what explain says about measured servers.
+// Package health produces the answers of reprise explain about measured servers.
 //
-// A [Speed] compares measurements with described servers: package fitting finds the expected ranges, and package
-// diagnose the causes and the changes. A [Log] says what a measurement shows by itself, and a [Health] what an engine's
-// log does. All print as text, and marshal to the JSON that docs/outputs.md defines. The package knows no flags.
+// A [Speed] compares measurements with the servers that the user describes: package fitting finds the expected ranges,
+// and package diagnose finds the causes and the changes. A [Log] says what a measurement shows by itself, and a
+// [Health] says what an engine's log shows. All three print as text, and marshal to the JSON that docs/outputs.md
+// defines. The package parses no flags.
 package health
 
 import (
@@ -68,7 +69,8 @@ func OfSpeed(
 	return speed, nil
 }
 
-// speedVerdict opens the answer: with the lightest load that was too much, if there is one, and then with the speed.
+// speedVerdict returns the opening of the answer. It names the lightest load that overloaded the server, if any did,
+// and then gives the verdict on the speed.
 func speedVerdict(check *fitting.Check) string {
 	focus := check.Focus()
 	verdict, text := "Normal", latencyVerdict(check)
@@ -94,7 +96,7 @@ func speedVerdict(check *fitting.Check) string {
 		overloadText(check.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
 }
 
-// verdictAfterOverload has the words of a verdict that follows an overload.
+// verdictAfterOverload words each verdict for the sentence that follows a report of overload.
 var verdictAfterOverload = map[string]string{
 	"Normal": "as fast as it should be",
 	"Slow":   "also slow",
@@ -147,7 +149,7 @@ func stallText(s *fitting.Speed) string {
 		human.Count(s.Stretch()))
 }
 
-// likenessText says how far the simulation behind the advice is like the measurement.
+// likenessText says how closely the simulation behind the advice matches the measurement.
 func (s *Speed) likenessText() string {
 	const maxRatio, noticeableMs = 1.3, 100
 	text := human.Join(", with ", "This setup was simulated at the measured speed", s.likeness.With)
@@ -209,10 +211,7 @@ func (s *Speed) WriteText(w io.Writer) error {
 		return cmp.Or(err, s.Limits.WriteText(w))
 	}
 	s.Diagnosis.Text = strings.Join(
-		append(sentences, "There,",
-			strings.ToLower(s.Diagnosis.Text[:1])+s.Diagnosis.Text[1:]),
-		" ",
-	)
+		append(sentences, "There,", strings.ToLower(s.Diagnosis.Text[:1])+s.Diagnosis.Text[1:]), " ")
 	return cmp.Or(err, s.Diagnosis.WriteText(w))
 }
 

@@ -1,8 +1,8 @@
 // Package launch writes the shell script that starts a simulated fleet on real machines.
 //
-// [Write] places the instances of a [Fleet] on nodes, and gives each its GPUs and ports. The commands
-// of the servers and the router come from package servercmd. Whatever the script cannot start as it was
-// simulated, it names. The package runs nothing, and the script holds no secret.
+// [Write] places the instances of a [Fleet] on nodes, and gives each its GPUs and ports. The commands of the servers
+// and the router come from package servercmd. The script lists any part that it cannot start the way it was simulated.
+// The package runs nothing, and the script holds no secret.
 package launch
 
 import (
@@ -34,10 +34,10 @@ import (
 type Fleet struct {
 	Title    string
 	Plan     *run.Plan
-	Pools    []Pool           // one for each of the plan
+	Pools    []Pool           // one for each pool of Plan
 	Router   *fleetcmd.Router // the user's, or nil
-	InFlight float64          // the mean number of requests
-	// LongestCall is the most tokens of a prompt and its output.
+	InFlight float64          // the mean number of requests in flight
+	// LongestCall is the length of the longest call: its prompt plus its output, in tokens.
 	LongestCall int
 	CallsTools  bool // the traffic has tool calls
 	// HoldsAtUsualShare reports that the fleet also meets its SLO with [KeysAtUsualUtilization], so that no GPU memory
@@ -47,13 +47,13 @@ type Fleet struct {
 
 // Pool holds what a plan does not say about a pool.
 type Pool struct {
-	Settings map[string]json.RawMessage // the keys that are set for it, by their common names
+	Settings map[string]json.RawMessage // the pool's configured keys, under their fleet-wide names
 	Own      UserServer
-	// Checkpoint says which checkpoint must replace the one in its command, or is "".
+	// Checkpoint is a clause that tells the user to replace the checkpoint in the pool's command, or "".
 	Checkpoint string
 }
 
-// UserServer is the user's server that a pool's servers start from.
+// UserServer is the user's existing server, whose command is the template for a pool's commands.
 type UserServer struct {
 	Command *servercmd.Command // nil if there is none
 	Role    string
@@ -65,17 +65,19 @@ type UserServer struct {
 // Script is launch.sh, and what a user must know about it.
 type Script struct {
 	Text []byte
-	// Single holds the commands that start one instance of each pool on this machine. It is "" if one spans nodes.
+	// Single holds the commands that start one instance of each pool on this machine. It is "" if an instance spans
+	// nodes.
 	Single string
-	// Server is the command of a fleet of one process, with the defaults of its variables; "" for other fleets.
+	// Server is the command of a single-process fleet, with variables replaced by their defaults. It is "" for other
+	// fleets.
 	Server string
-	// Router names the program and the policy of each router that it starts.
+	// Router names the program and the policy of each router that the script starts.
 	Router string
-	// Missing holds a sentence for each part of the simulated fleet that it does not start.
+	// Missing holds a sentence for each part of the simulated fleet that the script does not start.
 	Missing []string
-	// Starts reports whether it has a command for each pool. Otherwise it starts nothing.
+	// Starts reports whether the script has a command for each pool. Otherwise it starts nothing.
 	Starts bool
-	// Lowered holds the limits that it lowers, so that the servers start with less memory than estimated.
+	// Lowered holds the limits that the script lowers, so that the servers start even with less memory than estimated.
 	Lowered []Limit
 }
 
@@ -85,7 +87,7 @@ type Limit struct {
 	Value     int
 }
 
-// scriptWriter is a script in the making.
+// scriptWriter holds the state of [Write] while it builds a Script.
 type scriptWriter struct {
 	*Fleet
 	Script
@@ -120,9 +122,7 @@ func Write(fleet Fleet) Script {
 		}
 	}
 
-	w.Starts = !slices.ContainsFunc(w.poolCommands, func(l *servercmd.Line) bool {
-		return !l.Starts()
-	})
+	w.Starts = !slices.ContainsFunc(w.poolCommands, func(l *servercmd.Line) bool { return !l.Starts() })
 	if w.Starts {
 		// "launch.sh one" starts a server of the first pool by itself, so without a prefill or decode role.
 		first := w.poolServer(0)
@@ -155,11 +155,11 @@ func Role(p *run.Pool) string {
 	return map[metrics.Pool]string{metrics.PrefillPool: servercmd.Prefill, metrics.DecodePool: servercmd.Decode}[p.Role]
 }
 
-// ExchangeKey is the key of the all-to-all of expert layers.
+// ExchangeKey is the configuration key that selects the all-to-all backend of expert layers.
 const ExchangeKey = "latency.all2all_backend"
 
-// DeepEP returns the value of [ExchangeKey] under which a pool's real servers use DeepEP. SGLang chooses
-// the kernels step by step. vLLM keeps to one kind, and only that for low latency runs in CUDA graphs.
+// DeepEP returns the value of [ExchangeKey] under which a pool's real servers use DeepEP. SGLang chooses the kernels
+// for each step. vLLM uses one kind throughout, and only the low-latency kind runs in CUDA graphs.
 func DeepEP(p *run.Pool) string {
 	switch {
 	case p.Engine.Backend != "vllm":
@@ -170,8 +170,8 @@ func DeepEP(p *run.Pool) string {
 	return "deepep_low_latency"
 }
 
-// poolServer describes the servers of a pool. It adds the keys on which the simulation and the real server
-// would differ if nobody set them.
+// poolServer describes the servers of a pool. It explicitly sets the keys whose defaults differ between the simulation
+// and the real server.
 func (w *scriptWriter) poolServer(poolIndex int) servercmd.Server {
 	pool, userServer := &w.Plan.Pools[poolIndex], w.Pools[poolIndex].Own
 	server := servercmd.Server{
@@ -185,7 +185,7 @@ func (w *scriptWriter) poolServer(poolIndex int) servercmd.Server {
 		ClientKey:  w.Fleet.Router.ClientKey(),
 	}
 
-	// The keys of the latency model and of the router are no flags of a server.
+	// The keys of the latency model and of the router have no server flags.
 	maps.DeleteFunc(server.Settings, func(key string, _ json.RawMessage) bool {
 		return slices.Contains([]string{"latency.model", "latency.path"}, key) ||
 			strings.HasPrefix(key, "cluster.router.")
@@ -242,19 +242,19 @@ func choosePublished(p *run.Pool, s *servercmd.Server) {
 	}
 
 	s.Checkpoint = checkpoint.PublishedID(p.Latency.ModelName, s.Model, weights)
-	if s.Checkpoint != "" { // it names its own method, which --quantization could contradict
+	if s.Checkpoint != "" { // the checkpoint names its own method, which --quantization could contradict
 		delete(s.Settings, tunable.Weights)
 	}
 }
 
-// needsNoRouter reports whether the fleet is one server with one rank, which needs no router.
+// needsNoRouter reports whether the fleet is a single server that has one rank or balances its own ranks.
 func (w *scriptWriter) needsNoRouter() bool {
 	p := &w.Plan.Pools[0]
 	balancesItself := p.Router.Mode == routing.VLLMDP && p.Engine.Backend == "vllm"
 	return len(w.instances) == 1 && (p.Engine.DPSize == 1 || balancesItself)
 }
 
-// buildRouters writes the router of each bucket.
+// buildRouters builds the router command of each bucket, and notes the routing that a real router cannot reproduce.
 func (w *scriptWriter) buildRouters() {
 	plan := w.Plan
 	if plan.RoutesByProgram() {
@@ -295,7 +295,7 @@ func (w *scriptWriter) buildRouters() {
 	w.Script.Router = strings.Join(summaries, "; ")
 }
 
-// noteLostRouterFlags names the settings of the user's router that the script does not keep.
+// noteLostRouterFlags notes the settings of the user's router that the script drops, or that the new load has outgrown.
 func (w *scriptWriter) noteLostRouterFlags() {
 	userRouter := w.Fleet.Router
 	if userRouter == nil {
@@ -316,7 +316,7 @@ func (w *scriptWriter) noteLostRouterFlags() {
 	}
 }
 
-// noteSharedClaims names what several servers would each need for themselves.
+// noteSharedClaims warns of a resource that several servers would share, although each needs its own.
 func (w *scriptWriter) noteSharedClaims() {
 	lastNode := map[servercmd.Claim]int{}
 	for _, in := range w.instances {
@@ -331,7 +331,8 @@ func (w *scriptWriter) noteSharedClaims() {
 	}
 }
 
-// noteDeviceProblems names the devices on which the script's placement or its pairs do not hold.
+// noteDeviceProblems warns of devices for which the script's placement is wrong, and of vLLM prefill and decode pools
+// on different GPU generations.
 func (w *scriptWriter) noteDeviceProblems() {
 	for i := range w.Plan.Pools {
 		pool := &w.Plan.Pools[i]
@@ -378,13 +379,14 @@ func (w *scriptWriter) instanceURLs(pool int) (urls []string) {
 type basePorts struct{ fleet, metrics, instances, sideChannel, bootstrap int }
 
 const (
-	// portStep separates the ports of instances, from which SGLang and vLLM's ranks derive further ones.
+	// portStep is the gap between the ports of instances. SGLang and vLLM's ranks derive further ports from an
+	// instance's.
 	portStep = 10
 	// portCycle is the number of instances after which ports repeat, on other nodes.
 	portCycle = 2000
 )
 
-// choosePorts keeps the port on which the user's fleet answers, and moves any other out of its way.
+// choosePorts keeps the port on which the user's fleet answers, and moves any other port range that would overlap it.
 func choosePorts(f *Fleet, numInstances int) basePorts {
 	ports := basePorts{fleet: 8000}
 	if f.Plan.Pools[0].Engine.Backend == "sglang" {
@@ -401,7 +403,7 @@ func choosePorts(f *Fleet, numInstances int) basePorts {
 		ports.fleet = cmp.Or(int(n), ports.fleet)
 	}
 
-	const localPorts = 8 * portStep // those of the instances that share the router's node
+	const localPorts = 8 * portStep // the ports of the instances that share the router's node
 	clearOf := func(first, count int) int {
 		if ports.fleet+len(f.Plan.Buckets) > first && ports.fleet < first+min(count, localPorts) {
 			return first + 1000
@@ -416,7 +418,7 @@ func choosePorts(f *Fleet, numInstances int) basePorts {
 	return ports
 }
 
-// sidePort returns the port on which the other pool reaches an instance.
+// sidePort returns the port on which the other pool of a prefill/decode pair reaches an instance for KV transfers.
 func (p basePorts) sidePort(pool *run.Pool, index int) int {
 	if pool.Engine.Backend == "sglang" {
 		return p.bootstrap + index%portCycle
@@ -428,7 +430,6 @@ func (p basePorts) sidePort(pool *run.Pool, index int) int {
 func hostExpr(node int) string     { return fmt.Sprintf("$(host %d)", node) }
 func portExpr(instance int) string { return fmt.Sprintf("$(port %d)", instance%portCycle) }
 
-// promptRangeText says for which prompts a bucket is.
 func promptRangeText(b *routing.Bucket) string {
 	if b.Max == routing.Unlimited {
 		return fmt.Sprintf("prompts from %d tokens", b.Min)

@@ -25,7 +25,7 @@ func (w *scriptWriter) writeOneProcess(buf *scriptBuffer) {
 }
 
 // serverCommand returns [Script].Server. A variable without a default stops the command if it is unset, because an
-// empty API key would open the server.
+// empty API key would leave the server open to everyone.
 func (w *scriptWriter) serverCommand() string {
 	var pairs []string
 	replace := func(name, value string) {

@@ -12,12 +12,12 @@ import (
 type instance struct {
 	poolIndex int
 	index     int // in the whole fleet
-	// It takes gpusPerNode GPUs, from firstGPU on, on each of numNodes consecutive nodes.
+	// The instance uses gpusPerNode GPUs, starting at firstGPU, on each of numNodes consecutive nodes.
 	firstNode, numNodes   int
 	firstGPU, gpusPerNode int
 }
 
-// devices lists its GPUs on each of its nodes.
+// devices returns the comma-separated indexes of the instance's GPUs, which are the same on each of its nodes.
 func (in instance) devices() string {
 	var list []string
 	for i := range in.gpusPerNode {
@@ -26,7 +26,8 @@ func (in instance) devices() string {
 	return strings.Join(list, ",")
 }
 
-// nodeGPUs returns the GPUs of a usual node for a pool. A user's command for several nodes may show fewer.
+// nodeGPUs returns the number of GPUs in a usual node for a pool, or fewer if the user's multi-node command uses fewer
+// per node.
 func nodeGPUs(p *run.Pool, userServer UserServer) int {
 	gpus := deploy.NodeGPUs(p.GPU)
 	if c := userServer.Command; c != nil && c.Nodes() > 1 {
@@ -35,8 +36,8 @@ func nodeGPUs(p *run.Pool, userServer UserServer) int {
 	return gpus
 }
 
-// nodesPerInstance returns the fewest nodes that hold an instance in equal parts. No part cuts through a
-// data-parallel rank or a pipeline stage, unless it lies within one.
+// nodesPerInstance returns the fewest nodes over which an instance can be split evenly. Each node holds either whole
+// data-parallel ranks or a part of a single rank, and the same goes for pipeline stages.
 func nodesPerInstance(p *run.Pool, perNode int) int {
 	l, gpus := p.Layout(), int(p.GPUs())
 	for nodes := 1; ; nodes++ {
@@ -59,17 +60,14 @@ func Nodes(f *Fleet) (list []Node) {
 	instances, _ := placeInstances(f)
 	for _, in := range instances {
 		for len(list) < in.firstNode+in.numNodes {
-			list = append(list, Node{
-				in.poolIndex,
-				nodeGPUs(&f.Plan.Pools[in.poolIndex], f.Pools[in.poolIndex].Own),
-			})
+			list = append(list, Node{in.poolIndex, nodeGPUs(&f.Plan.Pools[in.poolIndex], f.Pools[in.poolIndex].Own)})
 		}
 	}
 	return list
 }
 
 // placeInstances fills nodes with the instances of the pools, in their order. A node has one type of GPU, and
-// an instance on several nodes has them to itself.
+// an instance on several nodes shares none of them.
 func placeInstances(f *Fleet) (instances []instance, numNodes int) {
 	// These describe the last node.
 	freeGPUs := 0

@@ -16,11 +16,13 @@ import (
 
 const cacheSection = "cluster.cache."
 
-// AdaptToEngineFlags changes the settings of a pool into those that the flags of its engine can state. userRole is the
-// role of the user's server that gets them.
+// AdaptToEngineFlags rewrites a pool's settings in place, so that the flags of its engine can express them. userRole is
+// the role of the user's server whose command receives the settings.
 func AdaptToEngineFlags(plan *run.Plan, p *run.Pool, userRole string, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
-	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {              // the server's default falls to 48
+
+	// With speculative decoding, SGLang's default batch limit falls to 48.
+	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {
 		set(tunable.MaxNumSeqs, p.Engine.MaxNumSeqs)
 	}
 	if n := p.SafeSequences(); n > 0 && n < p.ServerSequences() {
@@ -46,8 +48,9 @@ const maxLegacyUtilization = 0.95
 // usualUtilization was vLLM's default until 0.20, and is the lowest that any of its versions has.
 const usualUtilization = 0.9
 
-// KeysAtUsualUtilization returns the keys with which a pool's command would run if it set no GPU memory utilization,
-// and met a vLLM with the lowest default. It is nil if an input states the utilization, or if none would be written.
+// KeysAtUsualUtilization returns the keys with which a pool's command would run if it set no GPU memory utilization, on
+// a vLLM version with the lowest default. It returns nil if an input states the utilization, or if the script would not
+// write a utilization anyway.
 func KeysAtUsualUtilization(p *run.Pool, settings map[string]json.RawMessage, longestCall int) map[string]any {
 	if settings[tunable.GPUMemoryUtilization] != nil || !p.AssumesShare() {
 		return nil
@@ -65,7 +68,8 @@ func KeysAtUsualUtilization(p *run.Pool, settings map[string]json.RawMessage, lo
 	return changed
 }
 
-// pinStartupSettings adds to the settings of a pool those that decide whether its servers start.
+// pinStartupSettings sets the keys that decide whether a pool's servers start: the GPU memory utilization,
+// max_model_len and max_num_seqs.
 func (w *scriptWriter) pinStartupSettings(pool *run.Pool, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
 	recordLowered := func(key string, value int) {
@@ -75,8 +79,7 @@ func (w *scriptWriter) pinStartupSettings(pool *run.Pool, settings map[string]js
 	// State the simulated GPU memory utilization, unless the fleet also meets its SLO at vLLM's lowest default.
 	anyDefaultSuffices := w.HoldsAtUsualShare && pool.AssumesShare()
 	if utilization := pool.MemoryShare(); utilization > 0 &&
-		settings[tunable.GPUMemoryUtilization] == nil &&
-		!anyDefaultSuffices {
+		settings[tunable.GPUMemoryUtilization] == nil && !anyDefaultSuffices {
 		set(tunable.GPUMemoryUtilization, utilization)
 		note := "The fleet needs a GPU memory utilization above 0.9, and relies on the default of " + pool.Engine.Rules +
 			". An older version may not start with it: size the fleet again with its engine.rules."
@@ -97,8 +100,8 @@ func (w *scriptWriter) pinStartupSettings(pool *run.Pool, settings map[string]js
 	}
 }
 
-// dropPrefillTiers takes the cache tiers that belong to the prefill pool from the settings of a decode pool.
-// A key that is left out stays as the user's command has it, and null removes its flags.
+// dropPrefillTiers removes the prefill pool's cache tiers from the settings of a decode pool. A deleted key keeps the
+// value in the user's command, whereas a null key removes the command's flags for it.
 func dropPrefillTiers(p *run.Pool, userRole string, settings map[string]json.RawMessage) {
 	drop := func(prefix string) {
 		maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, prefix) })
@@ -108,7 +111,8 @@ func dropPrefillTiers(p *run.Pool, userRole string, settings map[string]json.Raw
 	switch {
 	case userRole == servercmd.Decode:
 		drop(cacheSection)
-	case p.Engine.Backend == "sglang": // it has no radix cache, which HiCache needs (handle_cache_compatibility)
+	case p.Engine.Backend == "sglang":
+		// SGLang's decode server has no radix cache, which HiCache needs (handle_cache_compatibility).
 		drop(cacheSection)
 		for _, key := range []string{tunable.HostRatio, tunable.HostGiB, tunable.Store} {
 			settings[key] = json.RawMessage("null")
@@ -123,7 +127,8 @@ var toolFlags = map[string]string{
 	"sglang": "--tool-call-parser PARSER",
 }
 
-// toolNotes names the flags that a pool needs for tool calls, unless its command starts from the user's.
+// toolNotes names the flags that a pool needs if the traffic has tool calls. It returns nil if the user's command for
+// the same engine already shows whether they are wanted.
 func (w *scriptWriter) toolNotes(pool int) []string {
 	backend, userCommand := w.Plan.Pools[pool].Engine.Backend, w.Pools[pool].Own.Command
 	userCommandDecides := userCommand != nil && userCommand.Engine() == backend && showsToolFlags(userCommand)
@@ -136,8 +141,8 @@ func (w *scriptWriter) toolNotes(pool int) []string {
 	}
 }
 
-// showsToolFlags reports whether a command tells if its server parses tool calls. One that was made from a server's
-// report has no first word, and only the flags that Reprise models.
+// showsToolFlags reports whether a command reveals if its server parses tool calls. A command that was built from a
+// server's report may not: it has no program name, and only the flags that Reprise models.
 func showsToolFlags(c *servercmd.Command) bool {
 	return c.Start().Text() != "" || c.IsLogged || c.Value("tool-call-parser") != ""
 }

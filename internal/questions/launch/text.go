@@ -13,7 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
-// Comment returns a text as comment lines of a script or of YAML, which no name in it can break out of.
+// Comment formats text as comment lines for a shell script or YAML. Newlines and control characters in the text cannot
+// break out of the comment.
 func Comment(text string) string {
 	var lines strings.Builder
 	for _, line := range human.Wrap(human.EscapeControls(strings.Join(strings.Fields(text), " ")), 98) {
@@ -31,7 +32,8 @@ func (b *scriptBuffer) writeComment(format string, args ...any) {
 	b.WriteString(Comment(fmt.Sprintf(format, args...)))
 }
 
-// writeBackgroundCommand runs a command in the background. Its variables stand on a line of their own.
+// writeBackgroundCommand writes a command that runs in the background, and records its pid for the supervision loop.
+// The environment variables get a line of their own.
 func (b *scriptBuffer) writeBackgroundCommand(environment []string, command string) {
 	if environment != nil {
 		b.writeLine("%s \\", strings.Join(environment, " "))
@@ -40,8 +42,8 @@ func (b *scriptBuffer) writeBackgroundCommand(environment []string, command stri
 	b.writeLine("started")
 }
 
-// shellFunctions is the part of a script for several processes between its settings and its commands. withoutHost
-// is the parameter expansion that applies if a fleet on several nodes has no HOST.
+// shellFunctions returns the helper functions of a multi-process script, which go between its settings and its
+// commands. withoutHost is the parameter expansion that applies if a fleet on several nodes has no HOST.
 func shellFunctions(withoutHost string) string {
 	return `
 set -f
@@ -79,10 +81,11 @@ trap 'stop 143' TERM
 `
 }
 
-// argumentGuard refuses whatever follows the script's own arguments, of which the second is a node's number.
+// argumentGuard is the shell code that rejects extra arguments. The script takes at most two, and the second is a
+// node's number.
 const argumentGuard = `case "$#:${2-}" in [012]:|2:[0-9]*) ;; *) echo "$0: takes no flags: add them to the server's command in this script" >&2; exit 2 ;; esac`
 
-// supervisionLoop is the end of such a script.
+// supervisionLoop is the end of a multi-process script.
 const supervisionLoop = `
 # When one process ends, end the others.
 while :; do
@@ -95,7 +98,6 @@ while :; do
 done
 `
 
-// renderScript returns the script.
 func (w *scriptWriter) renderScript() []byte {
 	var buf scriptBuffer
 	buf.writeLine("#!/bin/sh")
@@ -127,7 +129,7 @@ func (w *scriptWriter) renderScript() []byte {
 	return []byte(buf.String() + shellFunctions(withoutHost) + commands + supervisionLoop)
 }
 
-// leavesLoopback reports whether other machines must reach a server that the user has kept from them.
+// leavesLoopback reports whether the fleet spans several nodes, although a user's server listens only on loopback.
 func (w *scriptWriter) leavesLoopback() bool {
 	for _, pool := range w.Pools {
 		if userCommand := pool.Own.Command; userCommand != nil &&
@@ -154,7 +156,8 @@ func (w *scriptWriter) writeImages(buf *scriptBuffer) {
 	}
 }
 
-// writeVariables gives the variables of the commands their defaults, and stops if one that has none is unset.
+// writeVariables writes the defaults of the commands' variables, and makes the script stop if a variable without a
+// default is unset.
 func (w *scriptWriter) writeVariables(buf *scriptBuffer) {
 	for _, c := range w.variables.Checkpoints() {
 		if c.Default == "" {
@@ -222,7 +225,8 @@ func (w *scriptWriter) writeUsage(buf *scriptBuffer) {
 	}
 }
 
-// writeNotes writes the remarks on each pool. What is missing is also printed when the script runs.
+// writeNotes writes the notes on the pools and the fleet as comments. The script prints the sentences of w.Missing when
+// it runs.
 func (w *scriptWriter) writeNotes(buf *scriptBuffer) {
 	for i, line := range w.poolCommands {
 		for _, note := range line.Notes {
@@ -256,7 +260,7 @@ func (w *scriptWriter) writeNotes(buf *scriptBuffer) {
 
 var reservedName = regexp.MustCompile(`^(\d+|one)$`)
 
-// poolNames returns the argument that stands for each pool.
+// poolNames returns the script argument that selects each pool.
 func (w *scriptWriter) poolNames() (names []string) {
 	for i := range w.Plan.Pools {
 		name := strings.ReplaceAll(unsafeChars.ReplaceAllString(w.Plan.Pools[i].Name, "_"), " ", "-")
@@ -293,7 +297,7 @@ func (w *scriptWriter) renderCommands() string {
 	return buf.String()
 }
 
-// writeNodes writes a branch for each node.
+// writeNodes writes a branch of the script's case statement for each node.
 func (w *scriptWriter) writeNodes(buf *scriptBuffer) {
 	rest := w.instances
 	for node := range w.numNodes {
@@ -327,7 +331,7 @@ func (w *scriptWriter) writeNodes(buf *scriptBuffer) {
 	}
 }
 
-// placeOf returns the place of one of an instance's parts, with the fleet's port.
+// placeOf returns where the part of an instance with a given node rank runs. Its port is the fleet's port.
 func (w *scriptWriter) placeOf(in instance, rank int) servercmd.Place {
 	return servercmd.Place{
 		Host:     `"$HOST"`,
@@ -382,7 +386,8 @@ func (w *scriptWriter) writeSingle(buf *scriptBuffer, pool int, line *servercmd.
 	buf.writeLine("*)\necho \"usage: $0 $1 [0..%d]\" >&2\nexit 2\n;;\nesac\n;;", in.numNodes-1)
 }
 
-// renderSingle returns [Script].Single. It must follow [scriptWriter.renderScript], which registers the variables.
+// renderSingle returns [Script].Single. It must be called after [scriptWriter.renderScript], which registers the
+// variables.
 func (w *scriptWriter) renderSingle() string {
 	var buf scriptBuffer
 	w.writeImages(&buf)

@@ -23,18 +23,19 @@ import (
 // Folder is the folder of a live sweep. As with a replay, a sweep that is to overwrite another is written
 // beside it, and takes its place only when it is finished.
 type Folder struct {
-	dir          string    // "": nothing is written
+	dir          string    // "" if nothing is to be written
 	oldDir       string    // the folder to replace; "" if there is none
-	oldWrittenAt time.Time // when its last load was written
+	oldWrittenAt time.Time // when the last load in oldDir was written
 	record       sweepRecord
 	resumedLoads []*loadDir
 
-	firstRun  *rundir.Info // the run of a load with which the servers of the others must agree
+	firstRun  *rundir.Info // the first admitted run; later runs must have matching servers
 	firstDir  string
-	addresses []string // of the servers, for each load that is used
+	addresses []string // the distinct sets of server URLs of the admitted runs
 }
 
-// Open checks that a sweep can go to dir, which may be "". To resume, dir must hold the same work.
+// Open checks that a sweep can be written to dir. If dir is "", nothing is written. To resume, dir must hold the same
+// work.
 func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	f := &Folder{dir: dir, record: sweepRecord{Work: w}}
 	if dir == "" {
@@ -61,7 +62,7 @@ func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	return f, nil
 }
 
-// divertBeside moves the sweep to another folder if there is a result to protect.
+// divertBeside redirects the new sweep to a folder beside f.dir, if f.dir has loads or results to protect.
 func (f *Folder) divertBeside(loads []*loadDir) error {
 	if loads == nil && !pathExists(filepath.Join(f.dir, study.ResultsFile)) {
 		return nil
@@ -118,19 +119,13 @@ func (f *Folder) resume(loads []*loadDir) error {
 	return nil
 }
 
-// matchLoad compares the work with that of a load.
+// matchLoad returns an error, usually a [Mismatch], if an earlier load measured other work than this sweep does.
 func (f *Folder) matchLoad(load *loadDir, earlier *sweepRecord) error {
 	w := f.record.Work
 	switch {
 	case load.axis != w.Axis:
-		return &Mismatch{
-			Key: "vary",
-			Is:  Flag(w.Axis),
-			Was: Flag(load.axis),
-			Dir: load.dir,
-		}
-	case earlier.Work != nil &&
-		(load.run == nil || slices.Contains(earlier.Runs, load.run.Info.Live.Run)):
+		return &Mismatch{Key: "vary", Is: Flag(w.Axis), Was: Flag(load.axis), Dir: load.dir}
+	case earlier.Work != nil && (load.run == nil || slices.Contains(earlier.Runs, load.run.Info.Live.Run)):
 		return w.facts().firstMismatch(earlier.facts(), load.dir)
 	case load.run != nil:
 		return w.matchRun(load.run)
@@ -141,7 +136,7 @@ func (f *Folder) matchLoad(load *loadDir, earlier *sweepRecord) error {
 // Resumes reports whether the folder holds loads of an earlier command.
 func (f *Folder) Resumes() bool { return f.resumedLoads != nil }
 
-// Begun returns the work with which a resumed sweep began, or nil.
+// Begun returns the choices, such as the cache salt, with which a resumed sweep began, or nil.
 func (f *Folder) Begun() *work.ResumeState {
 	var dirs []string
 	for _, load := range f.resumedLoads {
@@ -150,7 +145,8 @@ func (f *Folder) Begun() *work.ResumeState {
 	return work.FindResumeState(dirs...)
 }
 
-// Admit refuses a replay, that of dir, whose servers are not those of the other loads.
+// Admit records the servers of a replay, and returns an error if they do not match those of the first admitted replay.
+// dir is the replay's folder, for messages.
 func (f *Folder) Admit(info *rundir.Info, dir string) error {
 	if f.firstRun == nil {
 		f.firstRun = info
@@ -199,8 +195,8 @@ func (f *Folder) Kept(load string) *rundir.Run {
 	return nil
 }
 
-// Vacate returns the folder for the replay of a load, or "". It removes an unfinished attempt, and then
-// reports that there was one.
+// Vacate returns the folder for the replay of a load, or "" if nothing is written. It removes any earlier attempt at
+// the load. again is set if that attempt was a load of the resumed sweep.
 func (f *Folder) Vacate(load string) (dir string, again bool, err error) {
 	if f.dir == "" {
 		return "", false, nil
@@ -210,7 +206,7 @@ func (f *Folder) Vacate(load string) (dir string, again bool, err error) {
 	if resumed := f.findResumed(load); resumed != nil {
 		return dir, true, rundir.Remove(resumed.dir)
 	}
-	if pathExists(dir) && rundir.Written(dir).IsZero() { // the drafts of a killed replay
+	if pathExists(dir) && rundir.Written(dir).IsZero() { // the temporary files of a killed replay
 		err = rundir.Remove(dir)
 	}
 	return dir, false, err
@@ -231,18 +227,18 @@ func (f *Folder) Begin(run string) error {
 // Dir returns the folder that has the runs of this sweep.
 func (f *Folder) Dir() string { return f.dir }
 
-// Unreplaced returns the folder that the sweep was to overwrite and has not, or "".
+// Unreplaced returns the folder that the sweep was meant to overwrite but has not replaced, or "".
 func (f *Folder) Unreplaced() string { return f.oldDir }
 
-// Close removes the folder beside the one to overwrite if nothing was written there.
+// Close removes the temporary folder of an overwriting sweep, if nothing was written there.
 func (f *Folder) Close() {
 	if f.oldDir != "" {
 		_ = os.Remove(f.dir) // only if it is empty
 	}
 }
 
-// Conclude writes the results of a sweep of which at least the first load has run. Those of an unfinished
-// one replace no finished ones, and then it returns false.
+// Conclude writes the results of a sweep, which must have run at least its first load. It writes nothing and returns
+// false if there is no folder, or if unfinished results would replace finished ones.
 func (f *Folder) Conclude(s *study.Sweep) (written bool, err error) {
 	earlier := resultsIn(f.dir)
 	hasFinished := earlier != nil && !earlier.Unfinished
@@ -279,8 +275,8 @@ func writeResults(dir string, s *study.Sweep) error {
 	return results.WriteSweep(s)
 }
 
-// replaceOld moves a finished sweep into the folder of the one that it overwrites. All earlier loads go
-// before the first new one comes, so that a kill leaves no mix.
+// replaceOld moves a finished sweep into the folder that it overwrites. It removes all old loads before it moves the
+// first new one, so that a killed process leaves no mix of the two sweeps.
 func (f *Folder) replaceOld(s *study.Sweep) error {
 	if !lastWriteTime(f.oldDir).Equal(f.oldWrittenAt) {
 		return usererr.New("another sweep has written to %s meanwhile", f.oldDir).
@@ -302,7 +298,7 @@ func (f *Folder) replaceOld(s *study.Sweep) error {
 	for _, load := range loadsIn(f.dir) {
 		to := filepath.Join(f.oldDir, filepath.Base(load.dir))
 		if pathExists(to) {
-			_ = rundir.Remove(to) // the drafts of a killed replay; if it is more, the rename fails
+			_ = rundir.Remove(to) // a killed replay's temporary files; if there are others, the rename fails
 		}
 		if err := os.Rename(load.dir, to); err != nil {
 			return err

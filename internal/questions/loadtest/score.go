@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Calls shows each call of a run to a function, which may change but not keep it.
+// Calls passes the row of each call of a run to a callback, which may modify the row but must not retain it.
 type Calls func(each func(*metrics.Row)) error
 
 // CallsOf returns the calls in the folder of a run.
@@ -36,7 +36,7 @@ func CallsOf(run *rundir.Run) Calls {
 	}
 }
 
-// Score returns the trial of a load. An answer that falls far short counts like one that the context
+// Score returns the trial of a load. An answer that is far shorter than requested counts like one that the context
 // clipped: it misses the target however fast it came, because the server did less work than was asked.
 func (w *Work) Score(load string, run *rundir.Run, calls Calls, target *study.Target) (*study.Trial, error) {
 	strict, err := shortAnswersMiss(&run.Info, calls)
@@ -75,15 +75,16 @@ func (w *Work) Score(load string, run *rundir.Run, calls Calls, target *study.Ta
 	return scorer.Trial(digest, &summary)
 }
 
-// fallsShort allows for one token fewer, since a server may not count the one that ends the answer.
+// fallsShort reports whether a completed answer has under three quarters of the requested tokens. One missing token is
+// always allowed, since a server may not count the token that ends the answer.
 func fallsShort(r *metrics.Row) bool {
 	got := int64(r.OutputTokens)
 	asked := int64(r.RequestedTokens)
 	return r.Status == metrics.Completed && 4*got < 3*asked && got < asked-1
 }
 
-// shortAnswersMiss reports whether short answers are misses. If the model was free to end its answers, they
-// are only if it wrote less than half of all tokens.
+// shortAnswersMiss reports whether short answers count as misses. If the model was free to end its answers, they count
+// only if the whole run produced less than half of the requested tokens.
 func shortAnswersMiss(info *rundir.Info, calls Calls) (bool, error) {
 	if force.Level(info.Live.Level) != force.Floating {
 		return true, nil

@@ -60,7 +60,7 @@ func (d *loadDir) openRun() (err error) {
 	return err
 }
 
-// isComplete reports whether the load ran to its end, on servers that stayed and with a client that kept up.
+// isComplete reports whether the load ran to its end, without losing a server and with a client that kept up.
 func (d *loadDir) isComplete() bool {
 	if d.run == nil || d.run.Info.Interrupted {
 		return false
@@ -94,7 +94,8 @@ func lastWriteTime(dir string) (last time.Time) {
 	return last
 }
 
-// findLaterSweep returns the folder from [rundir.Beside] with the latest sweep, if that is later than the one in dir.
+// findLaterSweep returns the folder from [rundir.Beside] with the latest sweep, or "" if none is later than the sweep
+// in dir.
 func findLaterSweep(dir string) (laterDir string) {
 	last := lastWriteTime(dir)
 	absDir, _ := filepath.Abs(dir) // if this fails, so does all else
@@ -145,16 +146,16 @@ func CheckNoLiveResults(dir string) error {
 
 const otherFolderOrOverwrite = "Choose another --out, or add --overwrite."
 
-// recordFile is the name of a [sweepRecord].
+// recordFile is the file that stores a [sweepRecord].
 const recordFile = "replays.json"
 
-// sweepRecord says what a sweep was asked to measure. A run.json has only what a replay made of that.
+// sweepRecord says what a sweep was asked to measure. A run.json has only the settings as one replay resolved them.
 type sweepRecord struct {
 	*Work
 	Runs []string `json:"runs"` // the names of its replays
 }
 
-// readRecord returns the record of a folder, which is empty if an earlier version wrote that.
+// readRecord returns the record of a folder. The record is empty if the folder has none, as with earlier versions.
 func readRecord(dir string) (r sweepRecord, err error) {
 	path := filepath.Join(dir, recordFile)
 	text, err := os.ReadFile(path)
@@ -162,7 +163,8 @@ func readRecord(dir string) (r sweepRecord, err error) {
 		return r, nil
 	}
 
-	r.Work = &Work{Settings: live.Defaults(), Reading: config.Defaults().Trace} // for the settings that its version lacked
+	// Start from the defaults, for settings that did not exist when the record was written.
+	r.Work = &Work{Settings: live.Defaults(), Reading: config.Defaults().Trace}
 	if err == nil {
 		err = json.Unmarshal(text, &r)
 	}
@@ -177,12 +179,10 @@ func (r *sweepRecord) write(dir string) error {
 	return atomicfile.WriteJSON(filepath.Join(dir, recordFile), r)
 }
 
-// RunsIn returns the folders of the finished replays in that of a live sweep, by rising load, or nil.
+// RunsIn returns the folders of the finished replays in a live sweep's folder, by rising load, or nil.
 func RunsIn(dir string) (runs []string) {
 	loads := loadsIn(dir)
-	slices.SortFunc(loads, func(a, b *loadDir) int {
-		return cmp.Compare(a.level, b.level)
-	})
+	slices.SortFunc(loads, func(a, b *loadDir) int { return cmp.Compare(a.level, b.level) })
 	for _, load := range loads {
 		if pathExists(filepath.Join(load.dir, rundir.InfoFile)) {
 			runs = append(runs, load.dir)

@@ -1,8 +1,8 @@
 // Package loadtest keeps the measurements of a live sweep, which replays one trace at several loads.
 //
-// A [Work] says what is measured. A [Folder] holds a run for each
-// load, and never mixes the runs of two sweeps. The runs are the measurements: [Score] judges one, whether
-// it has just ended or an earlier version wrote it. The caller sends the replays.
+// A [Work] says what is measured. A [Folder] holds a run for each load, and never mixes the runs of two sweeps. The
+// runs are the measurements: [Work.Score] scores a run, whether it has just ended or an earlier version wrote it. The
+// caller sends the replays.
 package loadtest
 
 import (
@@ -23,7 +23,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Work is what all loads of a sweep have in common. It is compared whole, so a new setting counts by itself.
+// Work is what all loads of a sweep have in common. Its settings are compared through their JSON, so a newly added
+// setting is compared automatically.
 type Work struct {
 	Axis     string        `json:"axis"` // the key of the load, such as arrival.rate
 	Settings live.Settings `json:"settings"`
@@ -69,6 +70,7 @@ func Flag(axis string) string { return strings.TrimPrefix(axis, "arrival.") }
 
 // Mismatch is a setting in which a sweep differs from the one that it was to resume.
 type Mismatch struct {
+	// Key is the setting, Is its value now, and Was its earlier value.
 	Key, Is, Was string
 	Dir          string // run folder of the earlier load
 	Name         string // under which the user gave the setting, if that is not Key
@@ -86,12 +88,11 @@ func (m *Mismatch) Message() *usererr.Error {
 	}
 
 	return usererr.New("%s, but %s is %s, and was %s in %s",
-		rule, cmp.Or(m.Name, m.Key), m.withUnit(m.Is),
-		m.withUnit(m.Was), m.Dir).
+		rule, cmp.Or(m.Name, m.Key), m.withUnit(m.Is), m.withUnit(m.Was), m.Dir).
 		Remedy("Use the earlier value, or start a new sweep with another --out.")
 }
 
-// withUnit formats a value of the setting. A time gets the unit in which its key ends.
+// withUnit formats a value of the setting. A duration gets the unit from its key's suffix.
 func (m *Mismatch) withUnit(value string) string {
 	switch {
 	case value == "":
@@ -107,10 +108,10 @@ func (m *Mismatch) withUnit(value string) string {
 // fileFactsPrefix precedes the number of a trace's file in the keys of its facts.
 const fileFactsPrefix = "trace.files."
 
-// factSet are values that must agree between loads, by their dotted keys.
+// factSet holds the values that must agree between loads, by their dotted keys.
 type factSet map[string]string
 
-// add adds the single values in v, below a key.
+// add adds the leaf values of v, with key as the prefix of their keys.
 func (f factSet) add(key string, v any) {
 	text, _ := json.Marshal(v) // settings that were validated
 	f.addJSON(key, gjson.ParseBytes(text))
@@ -126,7 +127,8 @@ func (f factSet) addJSON(key string, v gjson.Result) {
 	}
 }
 
-// firstMismatch returns the first fact that differs from those of the load in dir, or nil.
+// firstMismatch returns a [Mismatch] for the first key, in sorted order, whose value differs from the earlier one, or
+// nil. dir is the folder of the earlier load.
 func (f factSet) firstMismatch(earlier factSet, dir string) error {
 	keys := slices.Concat(slices.Collect(maps.Keys(f)), slices.Collect(maps.Keys(earlier)))
 	for _, key := range slices.Sorted(slices.Values(keys)) {
@@ -137,8 +139,9 @@ func (f factSet) firstMismatch(earlier factSet, dir string) error {
 	return nil
 }
 
-// settingFacts leaves out the load, the attainment by which runs are judged, and the addresses: a server that
-// was restarted may have another.
+// settingFacts returns the replay settings that must agree between loads. It leaves out the load itself, the run's
+// name, the workers and the required attainment. Of the targets it keeps only their number, because a restarted server
+// may have another address.
 func settingFacts(s live.Settings, axis string) factSet {
 	f := factSet{}
 	f.add("", s)
@@ -168,10 +171,10 @@ func (w *Work) facts() factSet {
 	return f
 }
 
-// matchRun compares the work with a run of which only its run.json is known. That names the trace, but
-// not how it was read, and has the cache salt and the think spread that the replay chose.
+// matchRun compares the work with a run for which only run.json is available. That file names the trace, but not how it
+// was read. It also has the cache salt and the think spread as the replay chose them, not as the user gave them.
 func (w *Work) matchRun(run *rundir.Run) error {
-	earlier := live.Defaults() // for the settings that its version lacked
+	earlier := live.Defaults() // for settings that did not exist when the run was written
 	if err := json.Unmarshal(run.Info.Config, &earlier); err != nil {
 		return fmt.Errorf("%s: %w", run.Dir, err)
 	}

@@ -1,5 +1,5 @@
-// Package logruns lets logs and the results of benchmarks stand among the runs of compare, explain and report.
-// A [Set] writes each as a run in a temporary folder.
+// Package logruns lets compare, explain and report accept logs and benchmark results wherever they take runs. A [Set]
+// writes each log or result as a run in a temporary folder.
 package logruns
 
 import (
@@ -23,8 +23,8 @@ import (
 
 // Set holds the temporary runs of logs. It must be closed after their last use.
 type Set struct {
-	Tool  rundir.Tool // is named as their writer
-	Whole bool        // the stages of a file stay one run
+	Tool  rundir.Tool // recorded as the writer of the runs
+	Whole bool        // keep all stages of a file in one run
 
 	reader measurement.Reader
 }
@@ -78,7 +78,8 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	return groups, err
 }
 
-// prefixHitRatio returns [runs.Run].PrefixHitRatio.
+// prefixHitRatio computes [runs.Run].PrefixHitRatio from the prompts of a recording that has no recorded cache hits. It
+// returns nil for other sources.
 func prefixHitRatio(source *measurement.Source) (*float64, error) {
 	if source.Trace == nil {
 		return nil, nil
@@ -90,8 +91,8 @@ func prefixHitRatio(source *measurement.Source) (*float64, error) {
 	return &ratio, err
 }
 
-// IsCallLog reports whether a path is the file that the recorder leaves beside one of the recordings of a side,
-// which *.jsonl matches too.
+// IsCallLog reports whether path is the call log that the recorder leaves beside one of the recordings in group, which
+// is one side of a comparison. A pattern such as *.jsonl matches both files.
 func IsCallLog(path string, group []string) bool {
 	recording, ok := strings.CutSuffix(path, record.CallsSuffix)
 	return ok && slices.Contains(group, recording)
@@ -106,7 +107,7 @@ func logName(path string, paths []string) string {
 	return name
 }
 
-// IsLog reports whether a path is standard input, a file that does not stand for a run, or a folder of results.
+// IsLog reports whether a path is standard input, a file that does not identify a run, or a folder of results.
 func IsLog(path string) bool {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -118,7 +119,8 @@ func IsLog(path string) bool {
 	return !info.IsDir() || measurement.ResultsIn(path) != nil
 }
 
-// Sources reads a log or a result. If one of the other arguments is a run of it, it is read as in that run.
+// Sources reads a log or a result. If others contains a run that used this file as its trace, the file is read with
+// that run's settings.
 func (s *Set) Sources(path string, others []string) ([]*measurement.Source, error) {
 	settings, simulated := settingsOfItsRun(path, others)
 	s.reader.Stages = !s.Whole && !simulated
@@ -136,7 +138,7 @@ func (s *Set) Sources(path string, others []string) ([]*measurement.Source, erro
 	return sources, nil
 }
 
-// Write returns the folder of a source's run.
+// Write writes a source as a run in a new temporary folder, and returns that folder.
 func (s *Set) Write(source *measurement.Source) (string, error) {
 	dir, err := s.reader.TempDir()
 	if err != nil {
@@ -150,7 +152,8 @@ func (s *Set) Write(source *measurement.Source) (string, error) {
 	return dir, nil
 }
 
-// settingsOfItsRun returns the settings of the first run that has read a log, or else the defaults.
+// settingsOfItsRun returns the trace settings of the first run in others whose trace has the file name of path, or else
+// the defaults.
 func settingsOfItsRun(path string, others []string) (settings config.Trace, found bool) {
 	for _, other := range others {
 		dirs, err := runs.Find(other)
@@ -158,9 +161,7 @@ func settingsOfItsRun(path string, others []string) (settings config.Trace, foun
 			continue
 		}
 		r, err := rundir.Open(dirs[0])
-		if err != nil ||
-			len(r.Info.Traces) != 1 ||
-			r.Info.Traces[0].Path != filepath.Base(path) {
+		if err != nil || len(r.Info.Traces) != 1 || r.Info.Traces[0].Path != filepath.Base(path) {
 			continue
 		}
 		if settings, err := config.TraceOfRun(filepath.Join(dirs[0], rundir.InfoFile), []string{path}); err == nil {

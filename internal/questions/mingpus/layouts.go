@@ -19,7 +19,7 @@ import (
 // layout holds the parallel sizes by their keys, and max_num_seqs if that was lowered.
 type layout = map[string]int
 
-// unchangedLayouts is the only layout of a configuration whose parallel sizes stay.
+// unchangedLayouts holds one empty layout, which leaves the parallel sizes of a configuration as they are.
 var unchangedLayouts = []layout{{}}
 
 // startAttempt is the result of an attempt to start a model in one layout.
@@ -27,7 +27,7 @@ type startAttempt struct {
 	study.Instance
 	base  *config.Base
 	point config.Point
-	pool  *run.Pool // nil if it does not start
+	pool  *run.Pool // nil if the server does not start
 }
 
 // newLayoutSearch returns the search for the layouts that hold a configuration's max_model_len. It lowers the default
@@ -66,8 +66,9 @@ func canStart[L any](search *deploy.LayoutSearch[L], l L) bool {
 	return refusal == nil && err == nil
 }
 
-// startFirstLayout returns the server in the first of some layouts that starts, or else one with a reason. The error is
-// that of a configuration which is invalid in any of them.
+// startFirstLayout returns the attempt for the first layout in which the server starts. If there is none, the attempt
+// has only a reason. It returns an error instead if the configuration is invalid apart from its layout, or if every
+// layout is invalid.
 func startFirstLayout(base *config.Base, layouts []layout) (startAttempt, error) {
 	search := newLayoutSearch(base)
 	for l := range search.Starting(layouts) {
@@ -85,8 +86,8 @@ func startFirstLayout(base *config.Base, layouts []layout) (startAttempt, error)
 	return startAttempt{Instance: study.Instance{Reason: search.Reason}}, nil
 }
 
-// startUserLayout is [startFirstLayout] for the layout that the user has stated. Its settings name the parallel sizes,
-// as those of a layout that was searched for do.
+// startUserLayout is [startFirstLayout] for the layout that the user has stated. It adds the TP and PP sizes to the
+// result's settings, where a searched layout has them too.
 func startUserLayout(base *config.Base) (startAttempt, error) {
 	attempt, err := startFirstLayout(base, unchangedLayouts)
 	if attempt.pool == nil {
@@ -111,7 +112,7 @@ func candidateLayouts(base *config.Base, weights float64, ownedGPUs int) []layou
 		return unchangedLayouts
 	}
 
-	model, _ := base.Loader().Model(latency.ModelName) // its size is known
+	model, _ := base.Loader().Model(latency.ModelName) // cannot fail, since the model's size is known
 	choices := layoutChoices{
 		ownedGPUs: ownedGPUs,
 		onlyTP:    base.Written().Engine.DPSize > 1 || base.Fixes(tunable.PipelineParallel),
@@ -127,14 +128,15 @@ const maxGPUs, gpusInNode = 128, 8
 
 // layoutChoices says which layouts are worth trying.
 type layoutChoices struct {
-	minGPUs   float64 // that hold the weights
+	minGPUs   float64 // the GPUs needed to hold the weights
 	ownedGPUs int
 	onlyTP    bool
 	triesEP   bool
 }
 
-// list orders the layouts from the fewest GPUs up. Their numbers are the powers of two, and the number that the user
-// has. Each is tried with tensor parallelism in a node, then with expert parallelism, and then with more pipeline stages.
+// list returns the layouts from the fewest GPUs up. The GPU counts are the powers of two, and the count that the user
+// has. Unless onlyTP is set, each count is tried with tensor parallelism within a node, then with expert parallelism if
+// triesEP is set, and then with more pipeline stages.
 func (c layoutChoices) list() (list []layout) {
 	for gpus := 1; gpus <= maxGPUs; gpus++ {
 		isUsualCount := gpus&(gpus-1) == 0 || gpus == c.ownedGPUs
@@ -165,7 +167,8 @@ func (c layoutChoices) list() (list []layout) {
 	return list
 }
 
-// resolveLayout applies a layout to a configuration.
+// resolveLayout applies a layout to a configuration. It does not check that the server starts, but returns an error if
+// max_model_len exceeds the model's context.
 func resolveLayout(base *config.Base, l layout) (startAttempt, error) {
 	for _, key := range slices.Sorted(maps.Keys(l)) {
 		base = withSetting(base, key, l[key])
@@ -188,8 +191,9 @@ func resolveLayout(base *config.Base, l layout) (startAttempt, error) {
 	return startAttempt{Instance: instance, base: base, point: point, pool: pool}, nil
 }
 
-// longestContext returns the model's whole context if the server starts with it, and otherwise the most steps of
-// [deploy.ContextStep] tokens with which it does.
+// longestContext returns the model's whole context if the server starts with that length. Otherwise it returns the
+// largest multiple of [deploy.ContextStep] that starts, but no less than the longest request that the pool takes
+// already.
 func (a *startAttempt) longestContext() int {
 	fits := func(context int) bool {
 		return canStart(newLayoutSearch(withSetting(a.base, tunable.MaxModelLen, context)), nil)

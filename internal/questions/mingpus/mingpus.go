@@ -30,7 +30,7 @@ import (
 // CommonGPUs are shown if the user names none. They have from 24 to 192 GB.
 var CommonGPUs = []string{"rtx-4090", "rtx-5090", "l40s", "h100-sxm", "h200-sxm", "b200-sxm"}
 
-// The tokens of the request whose speed is stated.
+// The lengths of the single request that is simulated to measure a server's speed.
 const promptTokens, outputTokens = 1000, 200
 
 // HasWork reports whether a configuration gives traffic, a load or an SLO.
@@ -38,18 +38,20 @@ func HasWork(base *config.Base) bool {
 	return slices.ContainsFunc([]string{"trace", "arrival", "limits", "sla"}, base.Mentions)
 }
 
-// IsAsked reports whether a configuration has a model in one pool, and nothing to size a fleet for.
+// IsAsked reports whether a configuration asks this package's question: it has one pool with the roofline model, and no
+// traffic, load or SLO to size a fleet for.
 func IsAsked(base *config.Base) bool {
 	return !HasWork(base) && space.IsRoofline(base) && !space.HasOwnPools(base)
 }
 
-// SizeQuestion asks for the size of a configuration's model.
+// SizeQuestion returns the query for the memory footprint of a configuration's model.
 func SizeQuestion(base *config.Base) footprint.Question {
 	c := base.Written()
 	return footprint.Question{Loader: base.Loader(), Latency: c.Latency, Context: c.Engine.MaxModelLen}
 }
 
-// Find returns a recommendation without a fleet. ownedGPUs is the number of GPUs that the user has, or 0.
+// Find returns a recommendation that has no fleet, but a row for each GPU type with the user's layout or the smallest
+// that starts. ownedGPUs is the number of GPUs that the user has, or 0.
 func Find(ctx context.Context, base *config.Base, gpus []string, ownedGPUs int) (*study.Recommendation, error) {
 	if hasServersLayout(base) {
 		base = withServersContext(base)
@@ -66,11 +68,7 @@ func Find(ctx context.Context, base *config.Base, gpus []string, ownedGPUs int) 
 
 	// The model has no known size. Resolving a minimal configuration gives the error that says why.
 	if _, modelErr := base.Loader().Model(base.Written().Latency.ModelName); modelErr != nil || answer.Size == nil {
-		_, err := withSetting(
-			withOneRequest(base, promptTokens),
-			tunable.GPU,
-			strconv.Quote(gpus[0]),
-		).Resolve()
+		_, err := withSetting(withOneRequest(base, promptTokens), tunable.GPU, strconv.Quote(gpus[0])).Resolve()
 		if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
 			refusal.GPUs = []string{base.Written().Latency.GPU} // the user may have named none
 		}
@@ -86,9 +84,10 @@ func Find(ctx context.Context, base *config.Base, gpus []string, ownedGPUs int) 
 	return answer, nil
 }
 
-// Layout returns the smallest layout that starts on the GPU of a configuration, whatever its tensor parallelism, or nil.
-// It holds the stated context, or else a request of requestTokens as far as the model allows; 0 stands for a usual one.
-// Sizes that stay at their default of 1 are not among its settings.
+// Layout returns the smallest layout that starts on a configuration's GPU type, or nil. It ignores the configured TP
+// size. The layout must hold max_model_len if that is set, and otherwise a request of requestTokens, up to the model's
+// context. If requestTokens is 0, a typical context is used. The result's settings omit a PP size of 1, unless the
+// configuration sets that key.
 func Layout(base *config.Base, requestTokens int) *study.Instance {
 	size := SizeQuestion(base).Size()
 	if size == nil || !space.IsRoofline(base) || space.HasOwnPools(base) {
@@ -97,13 +96,13 @@ func Layout(base *config.Base, requestTokens int) *study.Instance {
 
 	context := size.Context
 	if c := base.Written(); requestTokens > 0 && c.Engine.MaxModelLen == nil {
-		model, _ := base.Loader().Model(c.Latency.ModelName) // its size is known
+		model, _ := base.Loader().Model(c.Latency.ModelName) // cannot fail, since the model's size is known
 		steps := (requestTokens + deploy.ContextStep - 1) / deploy.ContextStep
 		context = min(steps*deploy.ContextStep, cmp.Or(c.Latency.Positions, model.Positions, math.MaxInt))
 	}
 
 	base = withContext(base.Without("trace", "arrival", "limits", "sla", "cluster", "metrics"), context)
-	attempt, _ := startFirstLayout(base, candidateLayouts(base, size.Weights, 0)) // with an error it has no pool
+	attempt, _ := startFirstLayout(base, candidateLayouts(base, size.Weights, 0)) // after an error, pool is nil
 	if attempt.pool == nil {
 		return nil
 	}
@@ -114,13 +113,13 @@ func Layout(base *config.Base, requestTokens int) *study.Instance {
 	return &attempt.Instance
 }
 
-// withSetting returns a configuration with a valid value for a key.
+// withSetting ignores errors, so the value must be valid for the key.
 func withSetting(base *config.Base, key string, value any) *config.Base {
 	next, _ := base.With(keys.Assign("recommend", key, fmt.Sprint(value)))
 	return next
 }
 
-// withContext adds a context unless one is stated, and a request that fits it.
+// withContext sets max_model_len unless it is set already, and adds one request that fits the context.
 func withContext(base *config.Base, context int) *config.Base {
 	if base.Written().Engine.MaxModelLen == nil {
 		base = withSetting(base, tunable.MaxModelLen, context)
@@ -136,10 +135,11 @@ func withOneRequest(base *config.Base, context int) *config.Base {
 	return withSetting(withSetting(base, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
 }
 
-// addGPU adds the row of a configuration's GPU type. If that is the only type, the user has at least one such GPU.
+// addGPU adds the row for a configuration's GPU type. With isOnlyType, it assumes that the user owns at least one such
+// GPU.
 func addGPU(ctx context.Context, answer *study.Recommendation, base *config.Base, isOnlyType bool) (err error) {
 	ownedGPUs := answer.Search.MaxGPUs
-	gpu, _ := base.Loader().GPU(base.Written().Latency.GPU) // the first layout reports an unknown one
+	gpu, _ := base.Loader().GPU(base.Written().Latency.GPU) // an unknown GPU fails when a layout is resolved
 	hasUserLayout := base.Fixes(tunable.TensorParallel) || hasServersLayout(base)
 	row := study.Smallest{GPU: gpu.Name, Memory: gpu.Memory, Quantized: map[string]study.Instance{}}
 
@@ -203,8 +203,9 @@ func addGPU(ctx context.Context, answer *study.Recommendation, base *config.Base
 		addRemedies(&row, base, withGPUsBetween(candidates, 1, max(ownedGPUs, 1)))
 	}
 
-	// If the user has more GPUs than the smallest layout needs, the row also shows a layout that uses them all.
-	if onAllGPUs, _ := startFirstLayout(base, withGPUsBetween(candidates, ownedGPUs, ownedGPUs)); onAllGPUs.GPUs > smallest.GPUs { // with an error it has no GPUs
+	// If the user has more GPUs than the smallest layout needs, the row also shows a layout that uses them all. After
+	// an error, onAllGPUs.GPUs is 0.
+	if onAllGPUs, _ := startFirstLayout(base, withGPUsBetween(candidates, ownedGPUs, ownedGPUs)); onAllGPUs.GPUs > smallest.GPUs {
 		row.AllGPUs = &study.Server{}
 		err = onAllGPUs.fillMetrics(ctx, row.AllGPUs, &answer.Findings, fmt.Sprint(ownedGPUs, " × ", gpu.Name))
 	}
@@ -235,7 +236,8 @@ func (a *startAttempt) fillMetrics(
 	return nil
 }
 
-// rowFindings returns the findings of a run that bear on a row's metrics. Those on one GPU type become notes.
+// rowFindings returns the findings of a run that affect a row's metrics. Findings that are specific to the GPU type
+// become notes that begin with the label.
 func rowFindings(s *metrics.Summary, label string) (findings metrics.Findings) {
 	for _, f := range s.Findings {
 		switch f.Code {

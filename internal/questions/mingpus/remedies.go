@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// WithRemedies adds settings with which the server starts to an error that has a [deploy.Retry]. It tries each of
-// them, so call it once, on an error that is about to be shown.
+// WithRemedies extends an error that wraps a [deploy.Retry] with settings that make the server start. It tests each
+// setting, so call it once, on an error that is about to be shown.
 func WithRemedies(err error) error {
 	retry, ok := errors.AsType[*deploy.Retry](err)
 	if !ok {
@@ -35,7 +35,7 @@ func WithRemedies(err error) error {
 		return err
 	}
 
-	// An error around the amended one has copied its text.
+	// The text is unchanged because an outer error holds a copy of the old message, so build a new error.
 	lines := amended.Remedies()
 	earlierLines := slices.DeleteFunc(plain.Remedies(), func(line string) bool { return line == deploy.UntriedRemedy })
 	statement := usererr.New("%s", plain.Statement()).OfFlag(plain.Flag()).Wrap(err)
@@ -83,9 +83,8 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 	}
 
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
-		if lacksMemory &&
-			offer(search.tryStrategy(singleValueStrategy(tunable.Weights, format.Name, true)),
-				", for a quantized checkpoint") {
+		if lacksMemory && offer(search.tryStrategy(singleValueStrategy(tunable.Weights, format.Name, true)),
+			", for a quantized checkpoint") {
 			break
 		}
 	}
@@ -99,7 +98,8 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 	return search.explainNoRemedy(withLowerLimits, reason)
 }
 
-// explainNoRemedy says what stands against the smallest layout that starts, or else why none does.
+// explainNoRemedy says why the smallest layout that starts cannot be offered. If smallest is nil, it says why no layout
+// starts.
 func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.Stringer {
 	switch {
 	case smallest == nil && reason == "":
@@ -118,7 +118,8 @@ func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.St
 	}
 }
 
-// startingSizes lists the values that start in place of a parallel size that cannot shard the model.
+// startingSizes handles a parallel size that cannot shard the model. It lists the powers of two, up to one node, that
+// make the server start when they replace that size.
 func (s *remedySearch) startingSizes() (sizes []int) {
 	layoutErr, ok := errors.AsType[*invalid.LayoutError](s.Cause)
 	if !ok {
@@ -134,7 +135,6 @@ func (s *remedySearch) startingSizes() (sizes []int) {
 	return sizes
 }
 
-// singleValueStrategy is the strategy that gives a key one value.
 func singleValueStrategy(key string, value any, lowersLimits bool) remedyStrategy {
 	candidates := func(*deploy.Deployment) []settingChanges { return []settingChanges{{key: value}} }
 	return remedyStrategy{candidates: candidates, lowersLimits: lowersLimits}

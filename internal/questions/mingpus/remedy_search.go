@@ -22,9 +22,8 @@ const shortestContext = 2048
 // usualSequences is tried first in place of a higher max_num_seqs whose recurrent states leave no room.
 const usualSequences = 64
 
-// remedyStrategy is a kind of remedy.
 type remedyStrategy struct {
-	// candidates lists the changes to try for a pool, by their common keys.
+	// candidates lists the changes to try for a pool. Their keys lack the prefix of the pool's section.
 	candidates func(*deploy.Deployment) []settingChanges
 	// lowersLimits allows a shorter context and fewer concurrent requests as well.
 	lowersLimits bool
@@ -34,16 +33,17 @@ type remedyStrategy struct {
 type remedy struct {
 	changes settingChanges
 	numGPUs int   // of one instance of each pool
-	err     error // with which the configuration is still refused, or nil
+	err     error // why the configuration is still refused, or nil
 }
 
 // remedySearch tries changes on a refused configuration.
 type remedySearch struct {
 	*deploy.Retry
-	lastReason string // for which a candidate did not start
+	lastReason string // why the last candidate did not start
 }
 
-// tryStrategy applies a strategy to each pool that does not start. It returns nil if that leaves one.
+// tryStrategy applies a strategy to each pool that does not start. It returns nil if a pool still does not start, or if
+// nothing was changed.
 func (s *remedySearch) tryStrategy(strategy remedyStrategy) *remedy {
 	applied := settingChanges{}
 	for round := 0; ; round++ {
@@ -153,7 +153,8 @@ func lowerLimits(
 	return nil, false
 }
 
-// shortenContext adds the longest power of two below a context that the server surely holds, or returns nil.
+// shortenContext returns the candidate with max_model_len set to the largest power of two below context that the KV
+// cache holds with a safety margin. It returns nil if there is none from [shortestContext] up.
 func shortenContext(
 	search *deploy.LayoutSearch[settingChanges], candidate settingChanges, context int,
 ) (longest settingChanges) {
@@ -180,7 +181,7 @@ func (s *remedySearch) otherLayouts(d *deploy.Deployment) (candidates []settingC
 		tunable.TensorParallel:   d.Engine.TensorParallelSize,
 		tunable.PipelineParallel: max(1, d.Latency.Pipeline),
 	}
-	hasExperts := d.Sharded == nil || d.Sharded.Model.MoE() // or may have
+	hasExperts := d.Sharded == nil || d.Sharded.Model.MoE() // an unresolved model may have experts
 	choices := layoutChoices{
 		ownedGPUs: s.OwnedGPUs,
 		onlyTP:    d.Engine.DPSize > 1 && d.Sharded != nil,

@@ -23,7 +23,7 @@ func Fits(r *study.Recommendation) bool {
 	})
 }
 
-// maxLines is the length beyond which the answer does without blank lines.
+// maxLines is the number of lines above which [Lines] drops blank lines.
 const maxLines = 15
 
 // Lines renders an answer of [Find] within a width. It leaves out the findings.
@@ -71,7 +71,8 @@ func caveat(r *study.Recommendation) string {
 	return text + "."
 }
 
-// describeFit says whether the model fits on the GPUs that the user has named, or is "" if the user named none.
+// describeFit says whether the model fits on the user's GPUs. It returns "" if the rows are those of [CommonGPUs], the
+// user has given no layout, and there is no failure to report.
 func describeFit(answer *study.Recommendation) string {
 	ownedGPUs := answer.Search.MaxGPUs
 	var names, tooFew, enough, refused []string
@@ -115,7 +116,8 @@ func describeFit(answer *study.Recommendation) string {
 	return answer.Size.Model + " fits on " + strings.Join(enough, " or ") + "."
 }
 
-// describeRemedies says how much context fits where only the context does not, and whether an FP8 KV cache is enough.
+// describeRemedies covers the GPU types that hold the weights but not the context. It says how much context fits, and
+// whether an FP8 KV cache is enough.
 func describeRemedies(r *study.Recommendation) string {
 	var sentences []string
 	for _, row := range r.Smallest {

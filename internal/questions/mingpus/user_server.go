@@ -14,7 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// hasServersLayout reports whether the command of the user's server states a parallel size.
+// hasServersLayout reports whether the layout comes from the user's server command: the command sets a parallel size or
+// starts several engines, and the user has not overridden the TP size.
 func hasServersLayout(base *config.Base) bool {
 	isFromServer := func(key string) bool { return base.Mentions(key) && !base.Fixes(key) }
 	sizes := []string{tunable.TensorParallel, tunable.PipelineParallel, tunable.DataParallel}
@@ -25,12 +26,11 @@ func hasServersLayout(base *config.Base) bool {
 
 // numReplicas returns the number of independent engines that the server's command starts.
 func numReplicas(base *config.Base) int {
-	return max(1, base.Fleet().Pools[0].Command().Ranks()/
-		max(1, base.Written().Engine.DPSize))
+	return max(1, base.Fleet().Pools[0].Command().Ranks()/max(1, base.Written().Engine.DPSize))
 }
 
-// withServersContext states the context that the user's server must hold. Without a limit, vLLM starts only if it
-// holds the model's whole context.
+// withServersContext sets max_model_len to the model's whole context for a vLLM server without a limit or auto-fit,
+// because such a server starts only if it holds that context.
 func withServersContext(base *config.Base) *config.Base {
 	c := base.Written()
 	model, modelErr := base.Loader().Model(c.Latency.ModelName)
@@ -41,17 +41,18 @@ func withServersContext(base *config.Base) *config.Base {
 	return withSetting(base, tunable.MaxModelLen, cmp.Or(c.Latency.Positions, model.Positions))
 }
 
-// parallelSizes returns the parallel sizes of a configuration in a layout, without those of the experts.
+// parallelSizes returns the TP, DP and PP sizes of a configuration with a layout applied. The layout may be nil.
 func parallelSizes(base *config.Base, l layout) work.Layout {
 	c := base.Written()
 	return work.Layout{
-		TP: cmp.Or(l[tunable.TensorParallel], c.Engine.TensorParallelSize), DP: c.Engine.DPSize,
+		TP: cmp.Or(l[tunable.TensorParallel], c.Engine.TensorParallelSize),
+		DP: c.Engine.DPSize,
 		PP: cmp.Or(l[tunable.PipelineParallel], c.Latency.Pipeline, 1),
 	}
 }
 
-// failingUserLayout returns the layout of the user's server with a reason, if it does not start as it stands on the
-// owned GPUs. Otherwise it returns nil.
+// failingUserLayout returns the layout of the user's server and the reason why that server, unchanged, does not start
+// on the owned GPUs. It returns nil if the server starts.
 func failingUserLayout(base *config.Base, ownedGPUs int) (*study.Instance, error) {
 	sizes := parallelSizes(base, nil)
 	sizes.DP *= numReplicas(base)
@@ -74,8 +75,8 @@ func failingUserLayout(base *config.Base, ownedGPUs int) (*study.Instance, error
 
 // addRemedies says in a row what the user can do if some layouts hold the weights, but none holds the context.
 func addRemedies(row *study.Smallest, base *config.Base, layouts []layout) {
-	base = withOneRequest(base, deploy.ContextStep)                         // it must fit the shortest context
-	if attempt, _ := startFirstLayout(base, layouts); attempt.pool != nil { // with an error it has no pool
+	base = withOneRequest(base, deploy.ContextStep)                         // the request must fit the shortest context
+	if attempt, _ := startFirstLayout(base, layouts); attempt.pool != nil { // after an error, pool is nil
 		return
 	}
 

@@ -19,12 +19,12 @@ type Answer struct {
 	study.Recommendation
 	Results study.Results
 
-	// Edited is the text of the question's deployment for the best fleet. It holds the user's secrets.
-	// If there is a best fleet but no text, NotEdited says why.
+	// Edited is the text of the user's deployment files, edited to run the best fleet. It contains the user's secrets.
+	// If the files could not be edited, NotEdited says why.
 	Edited    []byte
 	NotEdited error
 
-	bestTrial    *study.Trial // nil if there is no best fleet
+	bestTrial    *study.Trial // the best fleet's run, a frontier's first complete run, or nil
 	bestPoint    *sweep.Point
 	launchScript []byte
 
@@ -66,7 +66,8 @@ func newAnswer(sp *space.Space, modelError float64) *Answer {
 	}}
 }
 
-// coverageOf names what a correction measured if the fleets of a space have its terms, and otherwise returns nil.
+// coverageOf names the model, GPU and TP size on which a correction was measured, if the first pool of some shape uses
+// the correction's fitted terms. Otherwise it returns nil.
 func coverageOf(sp *space.Space) *study.Coverage {
 	for _, shape := range sp.Shapes() {
 		if p := shape.Pools()[0]; p.HasTerms() {
@@ -79,8 +80,8 @@ func coverageOf(sp *space.Space) *study.Coverage {
 	return nil
 }
 
-// buildAnswer selects the best fleet and describes it. gpus is a guess of its size, or 0. maxLoad is the load of
-// the selection if that is the highest that fits, or nil.
+// buildAnswer selects the best fleet and describes it. gpus is a guess of the fleet's size, or 0. maxLoad is nil unless
+// [Study.maximizeLoad] has found the selection's load to be the highest that fits.
 func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int, maxLoad *float64) (*Answer, error) {
 	sp := sel.Space()
 	answer := newAnswer(sp, s.ModelError)
@@ -139,7 +140,8 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 	return answer, nil
 }
 
-// setBestFleet makes a fleet the best one of a recommendation that has its confirmation, unless a finding voids it.
+// setBestFleet records the best fleet and its findings. r.Confirmation must be set before. If a finding voids the
+// fleet, r.Best ends up nil.
 func setBestFleet(r *study.Recommendation, sp *space.Space, best *search.Outcome) {
 	r.Best = search.FleetOf(sp.Scope(), best)
 	r.Trace = best.Trace()
@@ -162,8 +164,8 @@ func (s *Study) announce(o *search.Outcome, fleet *study.Fleet) {
 // them may write the same field.
 type answerStep func(context.Context) (metrics.Findings, error)
 
-// addDetails adds what is shown beside the best fleet. That may be nil, or a fleet that the answer has dropped
-// as void, which gets no comparisons, no margin and no files.
+// addDetails adds what is shown beside the best fleet. best may be nil, or a fleet that the answer has dropped as void.
+// A void fleet gets no comparisons, no headroom and no files.
 func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *search.Outcome, answer *Answer) error {
 	scope := sel.Space().Scope()
 	isVoid, heldValues := best != nil && answer.Best == nil, sel.HeldValues(best)
@@ -210,9 +212,12 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 
 	if answer.Best != nil {
 		answer.ToBuy = planPurchase(scope.Base, best.Point.Plan)
-		findings = append(findings, editDeployment(scope, best, answer),
-			writeScript(scope, best, answer), longPromptFindings(scope, best),
-			cheaperJobFindings(answer), scope.ExtendedContext(best.Point))
+		findings = append(findings,
+			editDeployment(scope, best, answer),
+			writeScript(scope, best, answer),
+			longPromptFindings(scope, best),
+			cheaperJobFindings(answer),
+			scope.ExtendedContext(best.Point))
 		findings = append(findings, best.CachingFindings())
 	}
 	answer.Findings.Join(slices.Concat(findings...)...)
@@ -257,7 +262,7 @@ func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, ans
 	})
 }
 
-// skipsOffScreenRuns reports whether an answer may lack the metrics that decide nothing on its first screen.
+// skipsOffScreenRuns reports whether to skip the runs whose results cannot change the answer's first screen.
 func (s *Study) skipsOffScreenRuns(answer *Answer) bool { return s.OnlyScreen && answer.Search.Brief }
 
 // mixedEngineFindings warns if the fleets that an answer compares have several engines.

@@ -16,8 +16,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// testAssumptions asks the question under the opposite of each assumption. If the answer has no best fleet, only
-// the sensitivity cases run that could give it one. It returns those that it has tried.
+// testAssumptions runs the sensitivity cases, each of which reverses one assumption, and adds their results to
+// answer.DependsOn. If the answer has no best fleet, it skips the cases that can only need more GPUs. It returns the
+// cases that it tried.
 func (s *Study) testAssumptions(
 	ctx context.Context, sel *search.Selection, fleet *search.Outcome, answer *Answer,
 ) ([]*sweep.SensitivityCase, error) {
@@ -30,15 +31,14 @@ func (s *Study) testAssumptions(
 		cases = slices.DeleteFunc(cases, func(sensitivity *sweep.SensitivityCase) bool { return sensitivity.Harder })
 	}
 
-	results, err := search.MapParallel(ctx, s.trialBuilder, cases, func(
-		ctx context.Context, sensitivity *sweep.SensitivityCase,
-	) (*study.Dependence, error) {
-		if s.Maximize == "" || (isAnswer && answer.MaxLoad == nil) {
-			return sel.Moves(ctx, sensitivity, fleet, isAnswer, limit)
-		}
-		maxLoad := *cmp.Or(answer.MaxLoad, new(0.0))
-		return sel.LoadUnder(ctx, sensitivity, fleet, s.Maximize, cmp.Or(maxLoad, s.firstLoad()), maxLoad)
-	})
+	results, err := search.MapParallel(ctx, s.trialBuilder, cases,
+		func(ctx context.Context, sensitivity *sweep.SensitivityCase) (*study.Dependence, error) {
+			if s.Maximize == "" || (isAnswer && answer.MaxLoad == nil) {
+				return sel.Moves(ctx, sensitivity, fleet, isAnswer, limit)
+			}
+			maxLoad := *cmp.Or(answer.MaxLoad, new(0.0))
+			return sel.LoadUnder(ctx, sensitivity, fleet, s.Maximize, cmp.Or(maxLoad, s.firstLoad()), maxLoad)
+		})
 
 	for _, d := range results {
 		if d != nil {
@@ -48,7 +48,8 @@ func (s *Study) testAssumptions(
 	return cases, err
 }
 
-// serverVariant is a change of the servers for which an answer gives the cheapest fleet, however little that moves.
+// serverVariant is a change to the servers for which the cheapest fleet is sized again. Unlike a sensitivity case, it
+// is sized even if the result barely differs.
 type serverVariant struct {
 	applies    bool
 	search     *search.Search
@@ -63,12 +64,12 @@ func setInPools(key string, value func(*run.Pool) any) func(*sweep.Point) []keys
 	return func(point *sweep.Point) []keys.Assignment { return point.InPools(key, value) }
 }
 
-// usualSequences is the limit on the sequences of a pass with which a lower one of the user's is compared.
+// usualSequences is the max_num_seqs that is tried for comparison if the user has set a lower one.
 const usualSequences = 256
 
-// sizeVariants sizes a fleet for passes that are faster and slower by the model error, for a latency
-// model without its calibration, and without the user's low limit on the sequences of a pass. This takes the place
-// of a confidence interval, since chance is the smallest of the answer's errors.
+// sizeVariants sizes a fleet for forward passes that are faster and slower by the model error, for a latency model
+// without its calibration, and without the user's low max_num_seqs. These sizes take the place of a confidence
+// interval, since random variation is the smallest of the answer's errors.
 func (s *Study) sizeVariants(
 	ctx context.Context, sel *search.Selection, best *search.Outcome, answer *Answer,
 ) (findings metrics.Findings, err error) {
@@ -106,9 +107,8 @@ func (s *Study) sizeVariants(
 			sensitivity.Factor, anySize, &sensitivity.Slower},
 		{isCalibrated, sel.Uses().Hints, setInPools("latency.calibration", func(*run.Pool) any { return `"off"` }),
 			1, anySize, &sensitivity.Uncalibrated},
-		{isCapped, sel.Uses().Checks,
-			setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return usualSequences }), 1,
-			search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
+		{isCapped, sel.Uses().Checks, setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return usualSequences }),
+			1, search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
 	}, func(v serverVariant) bool { return !v.applies })
 
 	sizeVariant := func(ctx context.Context, v serverVariant) error {
@@ -126,7 +126,8 @@ func (s *Study) sizeVariants(
 		return sizeVariant(ctx, variants[i])
 	})
 
-	// The screen shows no faster servers, but they decide whether it warns of the calibration, or of slower ones.
+	// The first screen does not show the fleet for faster servers. That fleet is still needed if it decides whether the
+	// screen warns of the calibration or of slower servers.
 	fasterDecides := gpusOf(sensitivity.Uncalibrated) < answer.Best.GPUs || sensitivity.Slower == nil
 	if err == nil && !ifFaster.applies && fasterDecides {
 		err = sizeVariant(ctx, ifFaster)
@@ -145,7 +146,9 @@ func (s *Study) sizeVariants(
 	if slower != nil {
 		sensitivity.Slower = search.FleetOf(scope, slower)
 		sensitivity.SlowerChanges = search.Changes(slower.Shape, best.Shape)
-		if hasOneRank := slices.Equal(slower.Counts, []int{1}) && slower.Pools()[0].Engine.DPSize == 1; hasOneRank { // nothing is routed
+
+		// With a single rank nothing is routed, so a different router is no real change.
+		if hasOneRank := slices.Equal(slower.Counts, []int{1}) && slower.Pools()[0].Engine.DPSize == 1; hasOneRank {
 			delete(sensitivity.SlowerChanges, tunable.Router)
 		}
 	}

@@ -64,10 +64,8 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 
 	// Record today's instance counts, and today's value of each key that the search varies.
 	for _, leaf := range today.Leaves() {
-		commonKey := strings.TrimPrefix(
-			strings.TrimPrefix(leaf.Path, space.PrefillSection+"."),
-			space.DecodeSection+".",
-		)
+		commonKey := strings.TrimPrefix(strings.TrimPrefix(leaf.Path, space.PrefillSection+"."),
+			space.DecodeSection+".")
 		if space.IsInstanceCountKey(leaf.Path) || sp.Varies(leaf.Path) || sp.Varies(commonKey) {
 			answer.Baseline.Settings = append(answer.Baseline.Settings, study.Member{
 				Key:   leaf.Path,
@@ -123,7 +121,7 @@ func baselineFindings(scope *space.Scope, today *sweep.Point) (findings metrics.
 	return findings
 }
 
-// pricesWith returns a value of --price that has the given prices, and room for that of another GPU.
+// pricesWith returns an example value for --price: the user's prices, and a placeholder for the price of gpu.
 func pricesWith(scope *space.Scope, gpu string) string {
 	var items []string
 	for _, name := range slices.Sorted(maps.Keys(scope.Lab.Prices)) {

@@ -15,8 +15,7 @@ func (s *Study) configureBatchJob() (err error) {
 
 	// The bound on E2E is a deadline for tasks only if each task is a single call.
 	hasDeadline := c.SLA != nil &&
-		(c.SLA.MakespanMs != nil ||
-			(c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks))
+		(c.SLA.MakespanMs != nil || (c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks))
 	isBurst := c.Arrival.Process == "burst" && !c.Arrival.Capped()
 	startsTogether := isBurst || space.StartsAtOnce(t, c)
 	if !hasDeadline || !startsTogether {
@@ -30,8 +29,8 @@ func (s *Study) configureBatchJob() (err error) {
 	return err
 }
 
-// cheaperJobFindings warns if one of the fleets that were compared does the best fleet's job for clearly less in all.
-// The search ranks fleets by the price of an hour, and a dearer one may end much sooner.
+// cheaperJobFindings warns if one of the compared fleets completes the batch job at a clearly lower total cost than the
+// best fleet. The search ranks fleets by their hourly price, but a more expensive fleet may finish much sooner.
 func cheaperJobFindings(answer *Answer) (findings metrics.Findings) {
 	const maxCostRatio = 0.95
 	if answer.Best.Job == nil {
@@ -43,7 +42,7 @@ func cheaperJobFindings(answer *Answer) (findings metrics.Findings) {
 		rivals = append(rivals, c.Fleet)
 	}
 	for _, other := range answer.Alternatives {
-		if !other.Advisory { // it lost for its router, and not for its price
+		if !other.Advisory { // an advisory fleet lost because of its router, not its price
 			rivals = append(rivals, other.Fleet)
 		}
 	}

@@ -31,8 +31,9 @@ func cacheLimitingKeys(scope *space.Scope, best *search.Outcome) []string {
 	})
 }
 
-// cacheSettings returns what the keys of a file lack to give the KV caches of a point, or nil. It prefers a memory
-// utilization to a size, which would stay the same if the file is run with another GPU or layout.
+// cacheSettings returns the assignments that a configuration file needs to reproduce the KV cache sizes of a point, or
+// nil, and the main key that they set. It prefers a memory utilization to a block count, which would not adapt if the
+// file were run with another GPU or layout.
 func cacheSettings(file *config.Base, point *sweep.Point) (set []keys.Assignment, key string) {
 	givesSameCaches := func(set []keys.Assignment) bool {
 		return slices.EqualFunc(poolsOfKeys(file, set), point.Plan.Pools, func(a, b run.Pool) bool {
@@ -64,8 +65,8 @@ func cacheSettings(file *config.Base, point *sweep.Point) (set []keys.Assignment
 	return sizes, tunable.Blocks
 }
 
-// poolsOfKeys returns the pools that follow from only the keys of a configuration and some more, or nil if those
-// are invalid.
+// poolsOfKeys resolves the pools from a configuration's keys and the extra assignments alone, as if they were read from
+// a file. It returns nil if the keys are invalid.
 func poolsOfKeys(b *config.Base, extra []keys.Assignment) []run.Pool {
 	b, _ = b.With(extra...) // valid assignments
 	var sources config.Sources

@@ -31,7 +31,7 @@
 //	              ▼
 //	Answer ◀─── run the opposite of each assumption             assumptions.go
 //
-// [search.Selection.Run] holds the stages in the middle. --scale max and --users max repeat exploring and
+// [search.Selection.Run] runs the middle stages. --scale max and --users max repeat exploring and
 // confirming for each load (maxload.go). --frontier runs concurrency sweeps instead (frontier.go). No step depends
 // on the order in which trials end, so the answer is the same on any number of cores.
 //
@@ -42,17 +42,18 @@
 // now gets one trial, at its largest size below the best cost. TP2 passes with 3 instances and fails with 2,
 // so it is the leader with 6 GPUs. Most shapes fail their one trial, and a trial is aborted as soon as it has more
 // misses than the target allows, so losers are cheap. Large pools are compared in screening runs, in which a few
-// of their instances serve that share of the traffic.
+// of their instances serve the same fraction of the traffic.
 //
-// A long log is explored on its excerpt, and only the best fleets of that run on all of it (search/excerpt.go).
+// A long log is explored on an excerpt, and only the excerpt's best fleets run on the whole log (search/excerpt.go).
 //
-// A split has a prefill and a decode pool. Each is first sized alone, beside a stand-in for the other, and real
-// pairs are then tried upwards from the sum of the two sizes (search/pairs.go).
+// A split, or pair, has a prefill and a decode pool. Each pool is first sized alone, beside a nearly instant stand-in
+// for the other. Real pairs are then tried upwards from the sum of the two sizes (search/pairs.go).
 //
-// The leader is only the cheapest found. It rests on three assumptions: fewer instances are no better, a pool does
-// best beside its stand-in, and a part of a fleet ranks shapes as the whole does. The proof needs none of them. It
-// runs every cheaper candidate on the whole traffic, here also TP1 with 3 instances, unless they are
-// more than --max-trials. [space.BySimplicity] orders fleets of equal cost, until a few are compared by their headroom.
+// The leader is only the cheapest fleet found. It rests on three assumptions: fewer instances are no better, a pool
+// does best beside its stand-in, and screening runs rank shapes as full runs do. The proof needs none of these
+// assumptions. It runs every cheaper candidate on the whole traffic, here also TP1 with 3 instances, unless there are
+// more than --max-trials. [space.BySimplicity] orders fleets of equal cost, and at the end a few of them are compared
+// by their headroom.
 //
 // # How a winner is confirmed
 //
@@ -79,10 +80,10 @@
 //
 // A lever saves GPUs on a condition that Reprise cannot check, such as the quality of fp8 weights. Add its name, key
 // and condition to internal/base/tunable/levers.go. Then add a row to levers in space/levers.go, whose function returns
-// the assignments, or why the lever does not apply. --also then admits it, and a row of the answer prices it.
-// Add a line to needsOf in internal/show/studypage/levers.go, so that a fleet that uses the lever names it. Of
-// two levers with the same key, the later row is the one that is combined with the other levers. Last, "make docs"
-// updates the list of levers in the Python package.
+// the assignments, or why the lever does not apply. --also then accepts the lever, and a row of the answer shows what
+// it would save. Add a line to usedLevers in internal/show/studypage/levers.go, so that a fleet that uses the lever
+// names it. Of two levers with the same key, the later row is the one that is combined with the other levers. Last,
+// "make docs" updates the list of levers in the Python package.
 //
 // docs/design/words.md has a table of the code's own words.
 package recommend

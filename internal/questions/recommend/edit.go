@@ -53,10 +53,7 @@ func editDeployment(scope *space.Scope, best *search.Outcome, answer *Answer) (f
 		for i := range editor.best.Plan.Pools {
 			p := &editor.best.Plan.Pools[i]
 			editor.addManualStep("start %s of %s as the pool %q, with the command in %s",
-				human.Plural(p.Instances, "server"),
-				p.Engine.Backend,
-				cmp.Or(p.Name, "all"),
-				study.LaunchFile)
+				human.Plural(p.Instances, "server"), p.Engine.Backend, cmp.Or(p.Name, "all"), study.LaunchFile)
 		}
 	}
 
@@ -176,30 +173,32 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	return target, err
 }
 
-// isAlreadySet reports whether the user has said that the i-th pool has a value already, such as the size of its store.
+// isAlreadySet reports whether today's deployment already has a value for a key in the i-th pool, such as the size of
+// its store.
 func (e *deploymentEditor) isAlreadySet(i int, key string, value json.RawMessage) bool {
 	today, err := e.scope.Base.AsDeployed()
 	return err == nil &&
 		string(space.PoolSettings(today, e.best.Sections[i])[key]) == string(value)
 }
 
-// chooseEngineCount returns how many independent engines each server of a pool starts from now on. A server keeps
-// those that it has if the instances and the GPUs still divide so.
+// chooseEngineCount returns how many independent engines each server of the i-th pool starts after the edit. A server
+// in one pod keeps currentEngines if that count divides the instances and the pod holds their GPUs, and otherwise gets
+// 1. A server across several pods always keeps its count, with a manual step if the count does not divide the
+// instances.
 func (e *deploymentEditor) chooseEngineCount(i, currentEngines int) int {
 	p, site := &e.best.Plan.Pools[i], e.files.Sites[i]
 	switch divides := p.Instances%currentEngines == 0; {
 	case site.Pods > 1 && !divides:
 		e.addManualStep("the answer has %s, but each server starts %d across its pods, so the file has more",
 			human.Plural(p.Instances, "instance"), currentEngines)
-	case site.Pods == 1 &&
-		(!divides || !site.Holds(p.GPU, currentEngines*int(p.GPUs()))):
+	case site.Pods == 1 && (!divides || !site.Holds(p.GPU, currentEngines*int(p.GPUs()))):
 		return 1
 	}
 	return currentEngines
 }
 
-// addRouterSteps adds the steps that give a pool the best fleet's router, whose keys are among settings. Each server
-// starts so many engines.
+// addRouterSteps adds the manual steps that give the i-th pool the best fleet's router, whose keys are in settings.
+// engines is the number of engines per server. It may delete the keys of vLLM's own balancer from settings.
 func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]json.RawMessage) {
 	pool, role := &e.best.Plan.Pools[i], e.files.Pools[i].Role
 	current := map[string]string{tunable.Router: "random"}
@@ -220,7 +219,7 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 
 	poolLabel := strings.TrimSpace(role + " servers")
 	if e.files.Router == nil && pool.Router.Mode == routing.VLLMDP {
-		if pool.Router.InstancesPerServer > engines { // the edit has parted the ranks that vLLM balanced
+		if pool.Router.InstancesPerServer > engines { // the edit has separated the ranks that vLLM balanced
 			e.addManualStep("put the router least_loaded in front of the %s, in place of vLLM's own balancer",
 				poolLabel)
 		}
@@ -237,8 +236,7 @@ func (e *deploymentEditor) addRouterSteps(i, engines int, settings map[string]js
 	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		if value := space.Unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") &&
-			key != tunable.Router &&
-			value != current[key] {
+			key != tunable.Router && value != current[key] {
 			e.addManualStep("give the router of the %s %s=%s",
 				poolLabel, strings.TrimPrefix(key, "cluster.router."), value)
 		}

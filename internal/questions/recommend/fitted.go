@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// restrictToFit restricts the search to the deployment on which a fitted model or a table was measured. Its times do
-// not depend on the GPU or the layout, so one GPU would seem as fast as eight. A fit that names its deployment
+// restrictToFit restricts the search to the deployment on which a fitted latency model or a table was measured. Such
+// times do not depend on the GPU or the layout, so one GPU would seem as fast as eight. A fit that names its deployment
 // supplies the keys that the user has not set.
 func restrictToFit(base *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
 	latency := &base.Written().Latency
@@ -64,8 +64,9 @@ func restrictToFit(base *config.Base, gpus []string, axes sweep.Grid) (*config.B
 	})
 }
 
-// fillFromCorrection supplies what a correction without a description was measured on, if the question names no model.
-// A correction carries to any layout, so the search keeps its axes.
+// fillFromCorrection fills unset keys from a correction that has no description: the measured GPU, and, if the user
+// names no model, the measured model and its settings too. A correction applies to any layout, so the search keeps its
+// axes.
 func fillFromCorrection(b *config.Base, card *fit.Card) (*config.Base, error) {
 	settings := card.Settings
 	values := []keyValue{{tunable.GPU, settings.GPU}}
@@ -90,7 +91,7 @@ type keyValue struct {
 	value any
 }
 
-// fillUnsetKeys sets the keys that the user has not, unless their values are zero.
+// fillUnsetKeys assigns each non-zero value whose key the configuration does not set.
 func fillUnsetKeys(b *config.Base, values []keyValue) (*config.Base, error) {
 	var supplied []keys.Assignment
 	for _, k := range values {

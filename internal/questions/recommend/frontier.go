@@ -32,7 +32,7 @@ type frontierSearch struct {
 	space            *space.Space
 	callCycle        *transform.Cycle // repeats the calls; nil if they wait for earlier ones
 	traceReport      *trace.Report
-	noEffectFindings metrics.Findings // the settings that it overrides
+	noEffectFindings metrics.Findings // about the user's settings that the frontier overrides
 }
 
 // loadKeys say how much traffic arrives when, and what of it is measured. A frontier sets them itself.
@@ -44,7 +44,9 @@ var loadKeys = []string{"arrival.rate", "arrival.process", "arrival.cv",
 // closedLoopOf returns a configuration with one call or task at a time, in place of its own load and target.
 func closedLoopOf(b *config.Base) *config.Base {
 	b = b.Without(slices.Concat(loadKeys, []string{"arrival.origin", "arrival.turns", "sla"})...)
-	b, _ = b.With(space.Assign("arrival.mode", workload.ModeConcurrency), space.Assign("arrival.concurrency", 1)) // valid assignments
+
+	// These assignments are always valid.
+	b, _ = b.With(space.Assign("arrival.mode", workload.ModeConcurrency), space.Assign("arrival.concurrency", 1))
 	return b
 }
 
@@ -93,7 +95,7 @@ func newFrontier(
 	return f, err
 }
 
-// cycleOf arranges the first calls of a trace.
+// cycleOf returns a cycle of the first numCalls calls of a trace in which each task is one call.
 func cycleOf(t trace.Trace, numCalls int) (*transform.Cycle, error) {
 	allTasks, err := tasks.All(t)
 	if err != nil {
@@ -134,7 +136,7 @@ func (f *frontierSearch) answerWithoutSLO(ctx context.Context, modelError float6
 	return answer, nil
 }
 
-// addTo gives an answer its frontier. It returns the runs of whole fleets.
+// addTo searches the frontier and adds it to an answer. It returns all runs except those of a pool beside a stand-in.
 func (f *frontierSearch) addTo(ctx context.Context, answer *Answer) (points []*loadPoint, err error) {
 	pointsByGPU, err := search.MapParallel(ctx, f.scope.Lab,
 		space.GroupBy(f.space.Shapes(), func(shape *space.Shape) string { return shape.GPU }),
@@ -189,16 +191,18 @@ func paretoFront(points []*loadPoint) []*loadPoint {
 	})
 }
 
-// isSweepArtifact reports whether every concurrency sweep raises a warning, such as overload at its highest
-// concurrency. It then says nothing about the question.
+// isSweepArtifact reports whether a finding is a by-product of the concurrency sweep itself, such as overload at the
+// highest concurrency. Such a finding says nothing about the user's question.
 func isSweepArtifact(f metrics.Finding) bool {
 	return slo.DescribesStrain(f) || slo.FactsOfFindings(f).Unreached ||
 		slices.Contains([]string{"common_start", "no_pauses", "idle_instances", "few_tasks", "short_window"}, f.Code)
 }
 
-// findingsOf returns what a run on the frontier says about the question.
+// findingsOf returns the findings of a run, without those that the frontier's own method causes.
 func (f *frontierSearch) findingsOf(point *loadPoint) metrics.Findings {
-	isSplitBySearch := point.Kind == space.PairedPools && !space.HasOwnPools(f.scope.Fixed) // its pools override settings that a single pool uses
+	// The pools of a split that the search made override settings that a single pool does use, so a no_effect finding
+	// would mislead.
+	isSplitBySearch := point.Kind == space.PairedPools && !space.HasOwnPools(f.scope.Fixed)
 	return slices.DeleteFunc(point.FindingsUnder(&f.scope.Lab.Target), func(finding metrics.Finding) bool {
 		return isSweepArtifact(finding) || (isSplitBySearch && finding.Code == "no_effect")
 	})

@@ -13,12 +13,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// loadPoint is one run of a concurrency sweep: a candidate with so many slots, each of which is a call in flight
-// or a user.
+// loadPoint is one run of a concurrency sweep: a candidate at a concurrency of numSlots. A slot is a call in flight, or
+// a user.
 type loadPoint struct {
 	*search.Outcome
 	numSlots int
-	// The rates of its steady state. They are 0 if it had none.
+	// The rates in the run's steady state, or 0 if the run had none.
 	callsPerS, tokensPerS float64
 }
 
@@ -29,25 +29,25 @@ func (p *loadPoint) hasSpeed() bool {
 	return p.tokensPerS > 0 && study.FiniteOrNil(p.userSpeed()) != nil
 }
 
-// tokenCost returns the cost of an hour divided by the tokens of a second, which is proportional to the cost of a
-// token.
+// tokenCost returns the hourly cost divided by the tokens per second, which is proportional to the cost of a token.
 func (p *loadPoint) tokenCost() float64 { return p.Cost() / p.tokensPerS }
 
 func (p *loadPoint) meanCallS() float64 { return p.Figure(summarykey.MeanE2EMs) / 1000 }
 
 const (
-	// A run of independent calls warms up for some calls of each slot, and for more while its caches fill.
-	// It then measures the usual number of calls, within these bounds for each slot.
+	// A run of independent calls warms up for warmUpCallsPerSlot calls per slot, or longer while its caches fill. It
+	// then measures usualMeasuredCalls calls, clamped to the bounds per slot.
 	warmUpCallsPerSlot  = 2
 	maxCacheWarmUpCalls = 20_000
 	usualMeasuredCalls  = 1000
 	minMeasuredPerSlot  = 2
 	maxMeasuredPerSlot  = 250
 
-	// Users repeat a sample of at least so many tasks and calls.
+	// The minimum size of the sample of tasks that users repeat.
 	minSampleTasks = 16
 	minSampleCalls = 500
-	// They are measured for some rounds of it, within these numbers of calls, and for at least some time.
+	// Users are measured for sampleRounds repetitions of the sample, clamped to these numbers of calls, and for at
+	// least minWindowS.
 	sampleRounds = 4
 	minUserCalls = 1500
 	maxUserCalls = 6000
@@ -56,8 +56,8 @@ const (
 	pilotWindowS = 7200
 )
 
-// concurrencyKey returns the key of the concurrency. Calls that wait for earlier ones belong to users, whose
-// pauses decide what the caches keep.
+// concurrencyKey returns the key that a sweep raises. Calls that wait for earlier ones are run by users, because the
+// users' pauses decide what the caches keep.
 func (f *frontierSearch) concurrencyKey() string {
 	if f.scope.Traffic.MultiStep {
 		return sweep.Users
@@ -65,8 +65,8 @@ func (f *frontierSearch) concurrencyKey() string {
 	return "arrival.concurrency"
 }
 
-// stretch returns the independent calls that keep the slots of a run busy. They come from an order of the trace in
-// which any stretch has the mean lengths of all, so a short run stands for the whole trace.
+// stretch returns the independent calls that keep the slots of a run busy. The trace is reordered so that any range of
+// calls has the mean lengths of the whole, which makes a short run representative.
 func (f *frontierSearch) stretch(point *loadPoint) *run.Stretch {
 	slots := point.numSlots
 	cacheTokens := 0.0
@@ -93,13 +93,14 @@ func (f *frontierSearch) callsPerTask() float64 {
 	return float64(f.traceReport.Calls) / float64(f.traceReport.Tasks)
 }
 
-// numSampleTasks returns how many tasks the users repeat. They are few enough that each gets its share of a run.
+// numSampleTasks returns how many tasks the users repeat. The sample is small enough for a run to cover its tasks
+// evenly.
 func (f *frontierSearch) numSampleTasks(users int) (tasks int) {
 	return max(minSampleTasks, int(minSampleCalls/f.callsPerTask()), users/2)
 }
 
-// userWindowS returns the time for which users are measured. similar is a similar run of one instance, or nil
-// for a pilot.
+// userWindowS returns the time for which users are measured. similar is an earlier run of one instance, from which the
+// call rate per user is estimated. It is nil for a pilot run.
 func (f *frontierSearch) userWindowS(users int, similar *loadPoint) (seconds float64) {
 	const maxWindowS = 30 * 24 * 3600
 	if similar == nil {
@@ -170,8 +171,8 @@ func (f *frontierSearch) runAt(
 		return f.runAt(ctx, c, slots, point)
 	}
 
-	// Little's law gives a steadier throughput than counting the calls that end inside the window, some of
-	// which had only the rest of an answer.
+	// Little's law gives a steadier throughput than counting the calls that end inside the window, because some of
+	// those calls produced only the last part of an output.
 	if itlMs := point.Figure(summarykey.MeanITLMs); !f.scope.Traffic.MultiStep && itlMs > 0 {
 		meanOutputTokens := tokensPerS / callsPerS
 		point.tokensPerS = 1000 * float64(slots) * meanOutputTokens /

@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// poolMatch is a pair whose prefill pool keeps up with its decode pool, judged by the runs of each beside a stand-in.
+// poolMatch is a pair whose prefill pool should keep up with its decode pool, according to the runs of each pool beside
+// a stand-in.
 type poolMatch struct {
 	space.Candidate
 	decodeRun   *loadPoint // one decode instance alone
@@ -55,16 +56,15 @@ func (f *frontierSearch) runSplits(
 	return search.MapParallel(ctx, f.scope.Lab, matches, func(ctx context.Context, m poolMatch) (*loadPoint, error) {
 		slots := m.Counts[space.Decode] * m.decodeRun.numSlots
 		if !f.scope.Traffic.MultiStep { // some calls are in the prefill pool
-			slots += min(slots/4,
-				m.Counts[space.Prefill]*m.Pools()[space.Prefill].Engine.DPSize)
+			slots += min(slots/4, m.Counts[space.Prefill]*m.Pools()[space.Prefill].Engine.DPSize)
 		}
 		return f.runAt(ctx, m.Candidate, slots, m.decodeRun)
 	})
 }
 
-// matchPools runs a concurrency sweep for each part of some pairs, beside a stand-in. It returns the cheapest match
-// for each run of a decode part. A decode sweep ends when no prefill pool within --max-gpus could feed it, or when
-// doubling its slots lowers the pair's cost by less than 10 %.
+// matchPools runs a concurrency sweep for each prefill and decode part of the pairs, beside a stand-in. It returns the
+// cheapest match for each run of a decode part. A decode sweep ends early when no prefill pool within --max-gpus could
+// feed it, or when doubling its slots still raises the throughput but lowers the pair's cost by less than 10 %.
 func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (matches []poolMatch, err error) {
 	prefills := f.scope.Isolate(pairs, space.Prefill, nil)
 	sweeps, err := search.MapParallel(ctx, f.scope.Lab, prefills, f.sweepShape)
@@ -84,15 +84,14 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 	}
 
 	decodes := f.scope.Isolate(pairs, space.Decode, nil)
-	sweeps, err = search.MapParallel(ctx, f.scope.Lab, decodes, func(
-		ctx context.Context, shape *space.Shape,
-	) ([]*loadPoint, error) {
-		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool {
-			outrunsPrefill := point.callsPerS > maxRatePerGPU*float64(f.scope.MaxGPUs-point.NumGPUs())
-			gain := (prefillCost + last.Cost()/last.callsPerS) / (prefillCost + point.Cost()/point.callsPerS)
-			return outrunsPrefill || (gain < minDoublingGain && point.callsPerS > minDoublingGain*last.callsPerS)
+	sweeps, err = search.MapParallel(ctx, f.scope.Lab, decodes,
+		func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
+			return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool {
+				outrunsPrefill := point.callsPerS > maxRatePerGPU*float64(f.scope.MaxGPUs-point.NumGPUs())
+				gain := (prefillCost + last.Cost()/last.callsPerS) / (prefillCost + point.Cost()/point.callsPerS)
+				return outrunsPrefill || (gain < minDoublingGain && point.callsPerS > minDoublingGain*last.callsPerS)
+			})
 		})
-	})
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +111,9 @@ func (f *frontierSearch) matchPools(ctx context.Context, pairs []*space.Shape) (
 	return matches, nil
 }
 
-// cheapestMatch returns the pair with the lowest cost for a call whose decode instances each run as in point.
-// maxCallsPerS has the most calls a second that one instance of each prefill part serves.
+// cheapestMatch returns the match with the lowest cost per call, given that each decode instance performs as in
+// decodeRun. More decode instances must beat [worthwhileCostRatio]. maxCallsPerS holds the highest call rate of one
+// instance of each prefill part.
 func (f *frontierSearch) cheapestMatch(
 	decodeRun *loadPoint, pairs []*space.Shape, maxCallsPerS map[*space.Part]float64,
 ) (best poolMatch, found bool) {

@@ -16,11 +16,12 @@ const (
 	minDoublingGain  = 1.1
 	minLatencyGrowth = 1.4
 	maxSlots         = 1 << 16
-	// It also ends when a user gets fewer tokens a second than minUserSpeed, and less than a quarter of the
-	// speed of its first run.
+	// A sweep also ends when the tokens per second of a user fall below both minUserSpeed and a quarter of their value
+	// in the first run.
 	minUserSpeed = 10
 
-	// The sweep of a pool beside a stand-in starts at so many users, because a split for fewer cannot pay.
+	// minSplitUsers is the number of users at which the sweep of a pool beside a stand-in starts. A split cannot pay
+	// off for fewer.
 	minSplitUsers = 8
 )
 
@@ -47,7 +48,7 @@ func (f *frontierSearch) sweepUntil(
 		}
 		points = append(append(points, cliffPoints...), point)
 
-		mayAllPause := last == nil && f.scope.Traffic.MultiStep // so few users may all have paused
+		mayAllPause := last == nil && f.scope.Traffic.MultiStep // the few users of a first run may all be pausing
 		if point.Status != study.OK || (point.tokensPerS == 0 && !mayAllPause) {
 			break
 		}
@@ -71,9 +72,9 @@ func (f *frontierSearch) sweepUntil(
 	return points, nil
 }
 
-// bisectCliff looks for the highest throughput between two runs, if that with more slots has less. This happens
-// when the users' contexts no longer fit the cache. It bisects the step up to three times, and returns the new
-// runs in the order of their slots. The bracket's first run may be nil.
+// bisectCliff looks for the peak throughput between two runs, if the run with more slots has the lower throughput. This
+// happens when the users' contexts no longer fit the cache. It bisects up to three times, and returns the new runs
+// sorted by slots. bracket.fast may be nil.
 func (f *frontierSearch) bisectCliff(ctx context.Context, bracket speedBracket) (runs []*loadPoint, err error) {
 	const bisections, plateauRatio = 3, 0.97
 	for range bisections {
@@ -106,13 +107,12 @@ func (f *frontierSearch) bisectCliff(ctx context.Context, bracket speedBracket) 
 	return runs, nil
 }
 
-// sweepShape runs a whole concurrency sweep.
 func (f *frontierSearch) sweepShape(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
 	return f.sweepUntil(ctx, shape, nil)
 }
 
-// sweepAll runs the concurrency sweeps of some shapes. Those with data-parallel ranks take longest, so they come
-// last, and end once the others dominate them.
+// sweepAll runs a concurrency sweep for each shape. Shapes with data-parallel ranks take longest, so their sweeps come
+// last, and end once the other shapes dominate them.
 func (f *frontierSearch) sweepAll(ctx context.Context, shapes []*space.Shape) ([][]*loadPoint, error) {
 	hasDPRanks := func(shape *space.Shape) bool { return shape.Pools()[0].Engine.DPSize > 1 }
 	plainSweeps, err := search.MapParallel(ctx, f.scope.Lab,
@@ -122,11 +122,10 @@ func (f *frontierSearch) sweepAll(ctx context.Context, shapes []*space.Shape) ([
 	}
 
 	front := paretoFront(slices.Concat(plainSweeps...))
-	dpSweeps, err := search.MapParallel(ctx, f.scope.Lab, lists.Filter(shapes, hasDPRanks), func(
-		ctx context.Context, shape *space.Shape,
-	) ([]*loadPoint, error) {
-		return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool { return isDominated(last, point, front) })
-	})
+	dpSweeps, err := search.MapParallel(ctx, f.scope.Lab, lists.Filter(shapes, hasDPRanks),
+		func(ctx context.Context, shape *space.Shape) ([]*loadPoint, error) {
+			return f.sweepUntil(ctx, shape, func(last, point *loadPoint) bool { return isDominated(last, point, front) })
+		})
 	return append(plainSweeps, dpSweeps...), err
 }
 
@@ -141,11 +140,11 @@ func isDominated(last, point *loadPoint, front []*loadPoint) bool {
 		})
 }
 
-// speedBracket holds two runs of a shape: one that is fast enough, and a busier one that is too slow.
+// speedBracket holds two runs of a shape between which a concurrency is sought. slow has more slots than fast.
 type speedBracket struct{ fast, slow *loadPoint }
 
-// interpolate estimates the most slots with which a speed is kept, and what a token then costs. It takes the time of
-// a token to grow in proportion to the slots.
+// interpolate estimates the highest number of slots that keeps a speed, and what a token then costs. It assumes that
+// the time per token grows linearly with the slots.
 func (b speedBracket) interpolate(speed float64) (slots int, cost float64) {
 	const speedMargin = 1.01
 	from, to := b.fast.userSpeed(), b.slow.userSpeed()
@@ -153,8 +152,7 @@ func (b speedBracket) interpolate(speed float64) (slots int, cost float64) {
 	addedSlots := int(fraction * float64(b.slow.numSlots-b.fast.numSlots))
 
 	// The slots were rounded down, so the throughput is interpolated at the speed that they give.
-	reachedSpeed := 1 /
-		(1/from + float64(float64(addedSlots)/float64(b.slow.numSlots-b.fast.numSlots)*(1/to-1/from)))
+	reachedSpeed := 1 / (1/from + float64(float64(addedSlots)/float64(b.slow.numSlots-b.fast.numSlots)*(1/to-1/from)))
 	tokensPerS := b.fast.tokensPerS +
 		float64((from-reachedSpeed)/(from-to)*(b.slow.tokensPerS-b.fast.tokensPerS))
 	return b.fast.numSlots + addedSlots, b.fast.Cost() / tokensPerS
@@ -169,15 +167,14 @@ func (f *frontierSearch) runAtRoundSpeeds(ctx context.Context, sweeps [][]*loadP
 	}
 
 	speeds := study.RoundSpeeds(front[len(front)-1].userSpeed())
-	runs, err := search.MapParallel(ctx, f.scope.Lab, speeds, func(
-		ctx context.Context, speed float64,
-	) ([]*loadPoint, error) {
-		cheapest := front[slices.IndexFunc(front, func(point *loadPoint) bool { return point.userSpeed() >= speed })]
-		if bracket, found := cheapestBracket(sweeps, speed, cheapest.tokenCost()); found {
-			return f.narrowBracket(ctx, bracket, speed)
-		}
-		return nil, nil
-	})
+	runs, err := search.MapParallel(ctx, f.scope.Lab, speeds,
+		func(ctx context.Context, speed float64) ([]*loadPoint, error) {
+			cheapest := front[slices.IndexFunc(front, func(point *loadPoint) bool { return point.userSpeed() >= speed })]
+			if bracket, found := cheapestBracket(sweeps, speed, cheapest.tokenCost()); found {
+				return f.narrowBracket(ctx, bracket, speed)
+			}
+			return nil, nil
+		})
 	return space.Distinct(slices.Concat(runs...), func(point *loadPoint) string { return point.Digest }), err
 }
 
@@ -188,10 +185,8 @@ func cheapestBracket(sweeps [][]*loadPoint, speed, cost float64) (best speedBrac
 	for _, points := range sweeps {
 		for i := 1; i < len(points); i++ {
 			bracket := speedBracket{points[i-1], points[i]}
-			if !bracket.fast.hasSpeed() ||
-				!bracket.slow.hasSpeed() ||
-				bracket.fast.userSpeed() < speed ||
-				bracket.slow.userSpeed() >= speed {
+			if !bracket.fast.hasSpeed() || !bracket.slow.hasSpeed() ||
+				bracket.fast.userSpeed() < speed || bracket.slow.userSpeed() >= speed {
 				continue
 			}
 			if _, estimatedCost := bracket.interpolate(speed); estimatedCost < cost {
@@ -204,7 +199,7 @@ func cheapestBracket(sweeps [][]*loadPoint, speed, cost float64) (best speedBrac
 	return best, found
 }
 
-// narrowBracket runs concurrencies within a bracket, until one keeps a speed with little to spare.
+// narrowBracket runs up to three concurrencies within a bracket, in search of one that just keeps a speed.
 func (f *frontierSearch) narrowBracket(
 	ctx context.Context, bracket speedBracket, speed float64,
 ) (runs []*loadPoint, err error) {

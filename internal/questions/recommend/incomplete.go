@@ -17,7 +17,8 @@ type IncompleteError struct {
 
 func (e *IncompleteError) Error() string { return e.Message().Error() }
 
-// Message returns the error as a statement and its remedy, which the completed command may follow.
+// Message returns the error as a statement and a remedy. The remedy introduces an example command, which the caller can
+// build from [IncompleteError.Completions].
 func (e *IncompleteError) Message() *usererr.Error {
 	message := usererr.Needs("sizing a fleet", usererr.And(e.needs))
 	if e.lacksTraffic {

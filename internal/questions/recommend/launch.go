@@ -41,7 +41,9 @@ func (a *Answer) Config(dir string) []byte {
 		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, give --server-command again.")
 	}
 
-	base, _ := withScheduling(withoutOverridden(a.bestPoint), a.bestPoint).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
+	// This assignment is always valid.
+	base, _ := withScheduling(withoutOverridden(a.bestPoint), a.bestPoint).
+		With(space.Assign(sweep.Attain, a.Target.Attain))
 	if set, key := cacheSettings(base, a.bestPoint); set != nil {
 		text += launch.Comment("The server's version, attention backend or report gave the answer another KV cache than these keys would. So " + key +
 			" is set here to give that cache on this GPU and layout. Start servers with the flags in " +
@@ -74,8 +76,8 @@ func withoutOverridden(point *sweep.Point) *config.Base {
 // Launch returns launch.sh, which starts the best fleet. It is nil without one.
 func (a *Answer) Launch() []byte { return a.launchScript }
 
-// holdsAtUsualUtilization reports whether the best fleet needs none of the GPU memory utilizations that Reprise has
-// assumed for it.
+// holdsAtUsualUtilization reports whether the best fleet still holds with vLLM's lowest default GPU memory utilization
+// in place of the one that Reprise assumed. That may take further trials.
 func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *search.Outcome) (bool, error) {
 	point := best.Point
 	var change []keys.Assignment
@@ -96,7 +98,8 @@ func holdsAtUsualUtilization(ctx context.Context, sel *search.Selection, best *s
 	return sel.HoldsWith(ctx, best, change)
 }
 
-// writeScript writes the script of the best fleet, and names what that cannot start.
+// writeScript stores launch.sh and its commands in the answer. It returns a warning for each part of the best fleet
+// that the script cannot start.
 func writeScript(scope *space.Scope, best *search.Outcome, answer *Answer) (findings metrics.Findings) {
 	fleet := fleetToLaunch(scope, best.Point, best.System(), best.InFlight())
 	fleet.HoldsAtUsualShare = answer.holdsAtUsualUtilization
@@ -105,8 +108,7 @@ func writeScript(scope *space.Scope, best *search.Outcome, answer *Answer) (find
 	// A limit that the script has lowered replaces the search's repair of the same key.
 	for _, l := range script.Lowered {
 		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
-		answer.Best.Repairs = append(slices.DeleteFunc(slices.Clone(answer.Best.Repairs), replaced),
-			study.Repair(l))
+		answer.Best.Repairs = append(slices.DeleteFunc(slices.Clone(answer.Best.Repairs), replaced), study.Repair(l))
 	}
 
 	answer.launchScript = script.Text
@@ -173,7 +175,7 @@ func addCorrectionSettings(settings map[string]json.RawMessage, pool *run.Pool) 
 	if !pool.Corrected() {
 		return
 	}
-	settings["engine.rules"] = json.RawMessage(strconv.Quote(pool.Engine.Rules)) // they decide how flags are spelled
+	settings["engine.rules"] = json.RawMessage(strconv.Quote(pool.Engine.Rules)) // the flags' names depend on the rules
 	if pool.Latency.AllToAll != "" {
 		settings[launch.ExchangeKey] = json.RawMessage(strconv.Quote(pool.Latency.AllToAll))
 	}
@@ -182,8 +184,8 @@ func addCorrectionSettings(settings map[string]json.RawMessage, pool *run.Pool) 
 	}
 }
 
-// checkpointStep returns the step that gives the i-th pool of a point the format of its weights, or "" if
-// today's checkpoint does.
+// checkpointStep returns the manual step of switching the i-th pool to a checkpoint in the pool's weight format, or ""
+// if today's checkpoint will do.
 func checkpointStep(b *config.Base, point *sweep.Point, i int) string {
 	pool := &point.Plan.Pools[i]
 	model, weights := pool.Checkpoint(), pool.Latency.Weights
@@ -208,7 +210,7 @@ func checkpointStep(b *config.Base, point *sweep.Point, i int) string {
 		weights, storedFormat.Name)
 }
 
-// userServer returns the user's server of a pool's role, or else the one that decodes.
+// userServer returns the user's server that has the same role as a pool, or else the server that decodes.
 func userServer(b *config.Base, p *run.Pool) launch.UserServer {
 	fleet := b.Fleet()
 	if fleet == nil {

@@ -18,11 +18,11 @@ type loadAttempt struct {
 	load           float64
 	selection      *search.Selection
 	guessedGPUs    int             // 0 without an estimate
-	confirmedFleet *search.Outcome // the cheapest fleet that was confirmed; nil if the load does not fit
+	confirmedFleet *search.Outcome // nil if the load does not fit
 }
 
-// maximizeLoad answers the question at the highest load that fits, to within 5 %. A load fits if the search finds a
-// fleet for it within --max-gpus that is confirmed.
+// maximizeLoad answers the question at the highest load that fits, to within 5 %. A load fits if the search finds and
+// confirms a fleet for it within --max-gpus.
 func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 	var highestFit, first *loadAttempt
 	var findings metrics.Findings
@@ -89,7 +89,7 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 	return answer, nil
 }
 
-// firstLoad returns a user or a slot for each GPU, and otherwise 1.
+// firstLoad returns the first load to try: one user or slot per GPU, or 1 for a rate or a scale.
 func (s *Study) firstLoad() float64 {
 	if sweep.CountsSlots(s.Maximize) {
 		return float64(s.MaxGPUs)
@@ -97,9 +97,9 @@ func (s *Study) firstLoad() float64 {
 	return 1
 }
 
-// proposeLoad proposes the next load, or returns 0. highestFit is the highest load that fits, or nil. Until one fails,
-// the load grows in proportion to the unused GPUs: if 4 of 16 GPUs serve it, it is multiplied by 4. overshot says that
-// this has just failed, so the answer probably lies a little below.
+// proposeLoad returns the next load to try, or 0 to leave the choice to the bracket. highestFit may be nil. Until a
+// load fails, the load grows to fill the unused GPUs: if 4 of 16 GPUs serve it, it is multiplied by 4. overshot means
+// that such a jump has just failed, so the answer probably lies a little below the failed load.
 func (s *Study) proposeLoad(b *sweep.Bracket, highestFit *loadAttempt, overshot bool) float64 {
 	const step = 1.15
 	switch {
@@ -130,8 +130,8 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error)
 	return s.space.Scope().WithBase(b).List(ctx, nil)
 }
 
-// tryLoad tests whether a load fits. lower is the attempt of a load that does, or nil. Any fleet that holds is
-// enough, so the shape that served lower is sized first, and the others only if it fails.
+// tryLoad tests whether a load fits. lowerFit is the attempt at a lower load that fits, or nil. Any fleet that holds is
+// enough, so the shape of lowerFit is sized first, and the other shapes only if that one fails.
 func (s *Study) tryLoad(
 	ctx context.Context, sp *space.Space, load float64, lowerFit *loadAttempt,
 ) (attempt *loadAttempt, err error) {

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/trial"
 )
 
-// planPurchase rounds a fleet up to whole nodes, without and with a spare instance in each pool. Neither is searched
-// again, so another layout may fill its nodes better. It returns nil if a GPU is not known.
+// planPurchase rounds a fleet up to whole nodes, without and with a spare instance in each pool. The search is not
+// repeated for whole nodes, so another layout may fill them better. It returns nil if a pool's GPU type is unknown.
 func planPurchase(b *config.Base, plan *run.Plan) *study.Purchase {
 	if slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.GPU == nil }) {
 		return nil
@@ -21,7 +21,7 @@ func planPurchase(b *config.Base, plan *run.Plan) *study.Purchase {
 	return &study.Purchase{Whole: countNodes(b, *plan, 0), WithSpare: countNodes(b, *plan, 1)}
 }
 
-// countNodes places a fleet as launch.sh does, with some more instances in each pool.
+// countNodes adds spare instances to each pool, and places the fleet on nodes as launch.sh does.
 func countNodes(b *config.Base, plan run.Plan, spares int) (n study.Nodes) {
 	f := launch.Fleet{Plan: &plan}
 	plan.Pools = slices.Clone(plan.Pools)
@@ -30,7 +30,7 @@ func countNodes(b *config.Base, plan run.Plan, spares int) (n study.Nodes) {
 		f.Pools = append(f.Pools, launch.Pool{Own: userServer(b, &plan.Pools[i])})
 	}
 
-	// A pool without a price makes the sum NaN, which stands for an unknown price.
+	// A pool without a price makes the sum NaN, so USDPerHour becomes nil.
 	usd := 0.0
 	for _, node := range launch.Nodes(&f) {
 		n.Nodes++

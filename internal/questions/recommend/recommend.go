@@ -30,16 +30,18 @@ type Question struct {
 	NamesShare bool
 	ModelError float64 // the fraction by which pass times may be off
 
-	// OnlyScreen says that nobody sees more of the answer than its first screen. A brief answer then lacks the metrics
-	// that decide nothing there.
+	// OnlyScreen says that only the first screen of the answer will be shown. A brief answer then skips the runs that
+	// cannot change that screen.
 	OnlyScreen bool
 
-	// Better, if set, is called with each fleet that is cheaper than those before. It is not confirmed yet.
+	// Better, if set, is called with each fleet that is cheaper than the earlier ones, before the fleet is confirmed.
+	// It is not called with Maximize.
 	Better func(*study.Fleet)
-	// Answered, if set, is called with the first fleet that is confirmed, with each cheaper one, and with the best
-	// fleet if that is yet another.
+	// Answered, if set, is called with the first confirmed fleet, with each cheaper one, and with the final best fleet
+	// if that differs from the last one reported.
 	Answered func(*study.Fleet)
-	// Attempted, if set, is called with each load that Maximize has tried, and a fleet that holds it or nil.
+	// Attempted, if set, is called with each load for which Maximize has reached a verdict, and with a fleet that holds
+	// at that load, or nil.
 	Attempted func(load float64, holds *study.Fleet)
 }
 
@@ -135,10 +137,8 @@ func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
 	if s.selection == nil {
 		return nil, false
 	}
-	return search.FleetOf(
-		s.selection.Space().Scope(),
-		cmp.Or(s.lastAnnounced, s.selection.Unrefuted()),
-	), s.lastAnnounced != nil
+	return search.FleetOf(s.selection.Space().Scope(), cmp.Or(s.lastAnnounced, s.selection.Unrefuted())),
+		s.lastAnnounced != nil
 }
 
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing. A target must bound TTFT
@@ -155,16 +155,14 @@ func checkQuestion(q *Question) error {
 			Remedy("Remove them, or search with --rate max instead.")
 	}
 
-	// The empty name stands for the requests without a class SLO.
+	// The empty class name selects the limits of the requests without a class SLO.
 	classes := []string{""}
 	for _, c := range sla.OwnTargets() {
 		classes = append(classes, c.Name)
 	}
 	for _, class := range classes {
-		if limits := sla.For(class); limits.TTFTMs == nil &&
-			limits.E2EMs == nil &&
-			limits.ITLMs != nil &&
-			!sla.BoundsTasks() {
+		if limits := sla.For(class); limits.TTFTMs == nil && limits.E2EMs == nil &&
+			limits.ITLMs != nil && !sla.BoundsTasks() {
 			return usererr.New("the SLO %v needs a limit on ttft or e2e as well", limits).
 				Because("a fleet could meet it while requests wait for minutes").
 				Advise("", "Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *limits.ITLMs)

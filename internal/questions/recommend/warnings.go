@@ -20,7 +20,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// oversizeFactor is the factor by which the fleets that only check the winner may exceed it, or --max-gpus.
+// oversizeFactor is how many times larger than the winner, or than --max-gpus, a fleet in a side check may be.
 const oversizeFactor = 4
 
 // gpusOf returns the GPUs of a fleet, or +Inf for none.
@@ -85,7 +85,7 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 	heldLongEnough := confirmation != nil && confirmation.Holds && confirmation.SpanMs >= settledMs
 	switch needMs := max(minSpanMs, settledMs); {
 	case best.Load.IsJob() && best.Load.SpanS == 0: // a batch ends with its trace
-	case best.Point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
+	case best.Point.Plan.Assumed != nil: // assumed traffic has a warm-up, and no trace that could be longer
 		if best.SpanMs < settledMs && !heldLongEnough {
 			findings.Add("short_trace",
 				"The measured arrivals span only %s, so the fleet may meet the SLO only because the run ends before its queues have grown: %s.",
@@ -113,9 +113,7 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 }
 
 func routesByProgram(shape *space.Shape) bool {
-	return slices.ContainsFunc(shape.Pools(), func(p *run.Pool) bool {
-		return p.Router.Mode == routing.Program
-	})
+	return slices.ContainsFunc(shape.Pools(), func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
 }
 
 // checkFragility warns if the best fleet fails with one more instance in each pool. It then passes by a
@@ -178,7 +176,7 @@ func checkLaterTraffic(
 	return findings, nil
 }
 
-// describeMiss says how a complete run has missed the target.
+// describeMiss says how a run has missed the target, or why it could not run.
 func describeMiss(o *search.Outcome) string {
 	switch {
 	case o.Status != study.OK:

@@ -8,7 +8,7 @@ import (
 
 // Limits of a search.
 const (
-	defaultPrecision = 1.05 // ratio of the load that misses to the one that meets
+	defaultPrecision = 1.05 // ratio of the load that misses to the load that holds
 	minScale         = 0.01
 )
 
@@ -19,7 +19,7 @@ type Verdict int
 const (
 	Misses Verdict = iota
 	Holds
-	Unknown // no other load would say more, so the search ends
+	Unknown // trying other loads would not help, so the search ends
 )
 
 // VerdictOf returns [Holds] or [Misses].
@@ -36,11 +36,12 @@ type Bracket struct {
 	Meets float64 // the highest load that has held, or 0
 	Fails float64 // the lowest load that has missed, or +Inf
 
-	Precision   float64 // the ratio of the two at which it ends
-	Least, Most float64 // it ends before a load outside these
-	// Grid, if set, has the only loads, in rising order. The search ends between two neighbours.
+	Precision   float64 // the search ends once Fails/Meets is at most this
+	Least, Most float64 // the search ends rather than try a load outside this range
+	// Grid, if set, lists the loads to choose from, in rising order. The search then ignores Precision, and ends when
+	// none of them lies between Meets and Fails.
 	Grid []float64
-	// Propose, if set, may name the next load. One that is not inside the bracket, such as 0, is ignored.
+	// Propose, if set, suggests the next load. A load that is not between Meets and Fails, such as 0, is ignored.
 	Propose func() float64
 
 	integerLoads bool
@@ -60,7 +61,8 @@ func NewBracket(axis string) *Bracket {
 // MaxHeadroomPercent is the highest load, in percent of the given one, up to which headroom is sought.
 const MaxHeadroomPercent = 200
 
-// NewHeadroom returns the search for the highest percentage of a load that holds, in steps of so many points.
+// NewHeadroom returns the search for the highest percentage of a load that holds. step is the distance between the
+// candidates, in percentage points.
 func NewHeadroom(step int) *Bracket {
 	b := NewBracket(Scale)
 	b.Meets = 100
@@ -70,7 +72,8 @@ func NewHeadroom(step int) *Bracket {
 	return b
 }
 
-// Narrow tries loads, from the first, until the bracket is narrow enough. With 0 it chooses the first too.
+// Narrow tries loads until the bracket is narrow enough, the next load is out of range, or try returns [Unknown] or an
+// error. first is the load to start with; if it is 0, Narrow chooses one.
 func (b *Bracket) Narrow(first float64, try func(load float64) (Verdict, error)) error {
 	load := first
 	if load == 0 {
@@ -99,9 +102,7 @@ func (b *Bracket) contains(load float64) bool { return b.Meets < load && load < 
 // nextLoad returns the load to try, or 0 at the end.
 func (b *Bracket) nextLoad() float64 {
 	const rounding = 1e-9
-	candidates := slices.DeleteFunc(slices.Clone(b.Grid), func(load float64) bool {
-		return !b.contains(load)
-	})
+	candidates := slices.DeleteFunc(slices.Clone(b.Grid), func(load float64) bool { return !b.contains(load) })
 	isNarrow := b.Fails/b.Meets <= b.Precision+rounding
 	if b.Grid != nil {
 		isNarrow = len(candidates) == 0
@@ -127,7 +128,8 @@ func (b *Bracket) nextLoad() float64 {
 	return b.Round(math.Sqrt(b.Meets * b.Fails))
 }
 
-// Round returns a load with two digits, or else three, if it then lies inside the bracket. Otherwise it returns 0.
+// Round rounds a load to two significant digits, or to three if that is needed to stay between Meets and Fails. It
+// returns 0 if neither result lies between them.
 func (b *Bracket) Round(load float64) float64 {
 	if b.integerLoads {
 		load = math.Round(load)
@@ -140,7 +142,8 @@ func (b *Bracket) Round(load float64) float64 {
 	return 0
 }
 
-// Times returns a round multiple of a load that differs from it.
+// Times returns load × factor, rounded to three significant digits. On an axis of whole numbers, it returns a whole
+// number that differs from load by at least 1.
 func (b *Bracket) Times(load, factor float64) float64 {
 	switch {
 	case !b.integerLoads:
@@ -151,8 +154,8 @@ func (b *Bracket) Times(load, factor float64) float64 {
 	return max(load+1, math.Round(load*factor))
 }
 
-// roundToDigits rounds a load to so many significant digits.
+// roundToDigits rounds a load to a number of significant digits.
 func roundToDigits(load float64, digits int) float64 {
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(load, 'g', digits, 64), 64) // it is a number
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(load, 'g', digits, 64), 64) // FormatFloat's output always parses
 	return rounded
 }

@@ -16,11 +16,11 @@ import (
 // show (repetition.go). Then a sensitivity case for each assumption shows whether the answer rests on it
 // (sensitivity_cases.go).
 
-// Tolerance is the factor by which a sensitivity case must move an answer to be worth a row.
+// Tolerance is the factor by which a sensitivity case must move an answer to be reported.
 const Tolerance = 1.15
 
-// lowerUntilHolds returns the first load that holds as it falls in steps of 4 %, or 0. After some steps the load
-// is far too high, so the rest is bisected.
+// lowerUntilHolds starts at passedLoad and lowers the load in steps of 4 %. It returns the first load that holds, or 0.
+// If maxSteps are not enough, passedLoad was far too high, and the search goes on by halving and bisecting.
 func lowerUntilHolds(
 	axis string, passedLoad float64, holds func(load float64) (Verdict, error),
 ) (maxLoad float64, err error) {
@@ -44,13 +44,14 @@ func lowerUntilHolds(
 	return b.Meets, err
 }
 
-// LoadUnder tests a highest load against a sensitivity case, under which try runs a load. One trial shows that the
-// answer holds within the [Tolerance]. Otherwise the new load is found to a tenth. If the answer is 0, any load that
-// holds moves it. LoadUnder returns nil if the case cannot run.
+// LoadUnder tests whether a sensitivity case moves answer, which is the highest load that holds without the case. try
+// runs one load under the case. One trial is enough if the answer stays within the [Tolerance]. Otherwise the new load
+// is found to within 10 %. If the answer is 0, any load that holds moves it. LoadUnder returns nil if the case cannot
+// run.
 func (tb *TrialBuilder) LoadUnder(
 	sensitivity *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error),
 ) (*study.Dependence, error) {
-	const maxFactor = 32 // factor on the answer
+	const maxFactor = 32 // the search stays within this factor of the answer
 	bracket := NewBracket(axis)
 	bracket.Precision = 1.1
 
@@ -132,8 +133,9 @@ func (tb *TrialBuilder) PointUnder(sensitivity *SensitivityCase, r Repetition, c
 	return p, err
 }
 
-// DowngradeTested returns the findings, with a note in place of each caution whose sensitivity case has run. The guess
-// that the prompts of a session extend each other becomes a note without a case, since it seldom changes a fleet.
+// DowngradeTested returns the findings, with a note in place of each caution whose sensitivity case has run. The
+// assumption that the prompts of a session extend each other has no case. Its finding always becomes a note, since it
+// seldom changes a fleet.
 func DowngradeTested(
 	findings metrics.Findings, cases []*SensitivityCase, ran []study.Dependence,
 ) (downgraded metrics.Findings) {

@@ -18,9 +18,10 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// Digest returns the name of a trial. It covers all that decides its metrics and findings: the program,
-// the resolved configuration, the files as package input gives them to the run, and the rules for scoring
-// and aborting. It hashes whole values, so a new key, or a new field of a point or a target, counts by itself.
+// Digest returns the hash under which a trial is stored. It covers everything that decides the trial's metrics and
+// findings: the program, the resolved configuration, the files as package input gives them to the run, and the rules
+// for scoring and aborting. It hashes whole values, so a new configuration key, or a new field of a point or a target,
+// is covered automatically.
 func (tb *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
 	identity, err := p.resolved.Identity(tb.fileDigest)
 	if err != nil {
@@ -33,8 +34,7 @@ func (tb *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
 
 	target := tb.Target
 	target.SLA = nil        // the plan's SLA is the one that counts
-	target.TraceDigest = "" // likewise
-
+	target.TraceDigest = "" // p.traceDigest is the one that counts
 	if !abort {
 		target.Attain = 0
 	}
@@ -50,7 +50,7 @@ func (tb *TrialBuilder) Digest(p *Point, abort bool) (string, error) {
 	return Digest(parts...)
 }
 
-// Digest hashes values that JSON can hold.
+// Digest hashes the JSON encoding of its arguments.
 func Digest(parts ...any) (string, error) {
 	text, err := json.Marshal(parts)
 	sum := sha256.Sum256(text)
@@ -72,8 +72,8 @@ func (tb *TrialBuilder) fileDigest(path string) (string, error) {
 	})
 }
 
-// latencyDigest returns the digest of what latency settings stand for beyond the files that they name: entries
-// of the user's catalogue, files beside a config.json, and the files that a fitted model names.
+// latencyDigest hashes the inputs that latency settings refer to indirectly: entries of the user's catalogue, files
+// beside a config.json, and the files that a fitted model names.
 func (tb *TrialBuilder) latencyDigest(loader *predict.Loader, s *latency.Settings) (string, error) {
 	return tb.cachedDigest([4]string{s.GPU, s.ModelName, s.Model, s.Path}, func() (string, error) {
 		parts := hardwareOf(loader, s)
@@ -108,7 +108,7 @@ func hardwareOf(loader *predict.Loader, s *latency.Settings) []any {
 	return []any{fmt.Sprint(gpu), model}
 }
 
-// traceDigest covers the files of a trace, the expert ids beside them, and all that its reader has to say.
+// traceDigest hashes the files of a trace, the files of expert ids beside them, its header and its reader's report.
 func traceDigest(t trace.Trace) (string, error) {
 	report := *t.Report()
 	report.Files = slices.Clone(report.Files)

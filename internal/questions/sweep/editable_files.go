@@ -15,11 +15,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// editableFiles lists the files that users go on to edit. A folder remembers their checksums, so that it
-// replaces only its own text.
+// editableFiles lists the output files that users often edit. A [Folder] stores their checksums, so that it does not
+// overwrite a user's edits.
 var editableFiles = []string{study.ConfigFile, study.LaunchFile}
 
-// checksumFile holds those checksums in the format of sha256sum.
+// checksumFile holds the checksums of the editable files in the format of sha256sum.
 const checksumFile = ".written.sha256"
 
 // ChecksumLine returns the line that sha256sum prints for a file with some text.
@@ -48,17 +48,15 @@ func (f *Folder) checkUnedited() error {
 
 // isEdited reports whether one of the command's editable files exists, and is not as it was written.
 func (f *Folder) isEdited(name string) bool {
-	if !slices.Contains(editableFiles, name) ||
-		!slices.Contains(f.fileNames, name) ||
-		!f.hasFile(name) {
+	if !slices.Contains(editableFiles, name) || !slices.Contains(f.fileNames, name) || !f.hasFile(name) {
 		return false
 	}
-	checksums, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
+	checksums, _ := os.ReadFile(f.path(checksumFile)) // without checksums, every file counts as edited
 	text, err := f.readFile(name)
 	return err != nil || !strings.Contains(string(checksums), ChecksumLine(name, text))
 }
 
-// readFile returns the content of a regular file.
+// readFile returns [fs.ErrNotExist] for anything but a regular file.
 func (f *Folder) readFile(name string) ([]byte, error) {
 	if info, err := os.Stat(f.path(name)); err != nil || !info.Mode().IsRegular() {
 		return nil, fs.ErrNotExist

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// pointOf returns a row of a grid in brief.
+// pointOf summarizes a row of a grid. If the last axis is a load, its value moves from the labels to Load.
 func pointOf(axes []string, row *study.Row, target *study.Target, slower bool) study.Point {
 	p := row.Point(target)
 	p.Labels = row.Labels
@@ -69,8 +69,8 @@ func LiveEvent(g Grid, label string, t *study.Trial, target *study.Target) study
 
 type purposeKey struct{}
 
-// WithPurpose returns a context in which the trials of [TrialBuilder.Run] have a purpose. Without one, they are those
-// of a search.
+// WithPurpose returns a context that sets the purpose in the events of [TrialBuilder.Run]. The default is
+// [study.Searching], or [study.Confirming] for a longer run. A sensitivity case always has [study.Assuming].
 func WithPurpose(ctx context.Context, purpose study.Purpose) context.Context {
 	return context.WithValue(ctx, purposeKey{}, purpose)
 }
@@ -103,7 +103,8 @@ func (tb *TrialBuilder) emitCandidate(ctx context.Context, p *Point, t *study.Tr
 	tb.Tell(study.Event{Event: study.EventTrial, Point: &point})
 }
 
-// loadOfArrivals returns the users, the rate or the slots of some arrivals with their scale, or else that scale.
+// loadOfArrivals returns the number of users, the rate or the concurrency, multiplied by the arrival scale. If none of
+// the three is set, it returns the scale.
 func loadOfArrivals(a *workload.Settings) *float64 {
 	scale := *cmp.Or(a.Scale, new(1.0))
 	switch {

@@ -17,18 +17,19 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// An excerpt has at least so many calls, and at most a third of all. That of a log lasts about an hour or more.
-// That of a batch job has a deadline of some minutes, so that its start and its last answers weigh little.
+// An excerpt has at least minExcerptCalls calls, and at most a third of all calls. The excerpt of a log lasts about an
+// hour or more. The excerpt of a batch job has a deadline of some minutes, so that its start and its last answers have
+// little effect.
 const (
 	minExcerptCalls = 15_000
 	minThinning     = 3
 	excerptMs       = 3500e3
 	jobExcerptMs    = 300e3
-	maxLogMs        = 400 * 24 * 3600e3 // an excerpt counts the tokens of each minute
+	maxLogMs        = 400 * 24 * 3600e3 // a limit, because an excerpt needs a token count for each minute
 )
 
-// Thinning returns the factor by which an excerpt is shorter than the traffic of a configuration, or 0 if it has
-// none. Only a log that is played whole by its own times has one, and a batch job.
+// Thinning returns the factor by which an excerpt is shorter than the traffic of a configuration, or 0 if no excerpt is
+// used. Excerpts are made only of batch jobs, and of logs that are replayed in full at their own timestamps.
 func (tb *TrialBuilder) Thinning(t trace.Trace, cfg *config.Config) int {
 	report := t.Report()
 	arrival := cfg.Arrival
@@ -68,7 +69,8 @@ func (tb *TrialBuilder) Thinning(t trace.Trace, cfg *config.Config) int {
 	return int(thinning)
 }
 
-// ForExcerpt returns the configuration for [TrialBuilder.RunExcerpt]. A part of a batch job gets that part of the time.
+// ForExcerpt returns the configuration for [TrialBuilder.RunExcerpt]. For a batch job, it divides the deadlines and the
+// request limit by thinning, which is the result of [TrialBuilder.Thinning].
 func ForExcerpt(b *config.Base, thinning int) *config.Base {
 	c := b.Written()
 	if thinning == 0 || !frommeans.IsJob(&c.Arrival) {
@@ -97,7 +99,7 @@ const (
 	burstsPart
 )
 
-// missesByPart has the misses that each part of an excerpt stands for, as fractions of the log.
+// missesByPart holds the SLO misses that each part of an excerpt predicts, as fractions of the whole log.
 type missesByPart [3]float64
 
 // attainment estimates the attainment of the whole log. The sample and the peak estimate the same misses, so the worse
@@ -107,7 +109,8 @@ func (m missesByPart) attainment() float64 {
 }
 
 // RunExcerpt estimates the trial of a point from the parts of a [transform.Excerpt]. It returns the trial of the
-// sample, with the attainments of all parts together. If every is 0, it is [TrialBuilder.Run].
+// sample, with the attainments of all parts together. If thinning is 0 or the traffic is assumed, it just calls
+// [TrialBuilder.Run].
 func (tb *TrialBuilder) RunExcerpt(ctx context.Context, point *Point, thinning int, abort bool) (*study.Trial, error) {
 	if thinning == 0 || point.Plan.Assumed != nil {
 		return tb.Run(ctx, point, abort)
@@ -148,7 +151,8 @@ func (tb *TrialBuilder) RunExcerpt(ctx context.Context, point *Point, thinning i
 	combined.Attainment = new(overall.attainment())
 	combined.Lowest = new(lowest.attainment())
 
-	// Chance decides how many copies fall into a short burst, so a log that is in memory confirms such a pass.
+	// With a scale above 1, chance decides how many copies of a task fall into a short burst. If the bursts matter and
+	// the log is small enough to be in memory, a pass is therefore confirmed on the whole log.
 	hasCopies := *cmp.Or(point.Plan.Arrival.Scale, new(1.0)) > 1
 	burstsMatter := lowest[burstsPart] > (1-tb.Target.Attain)/4
 	if hasCopies && burstsMatter && combined.Meets(&tb.Target) && point.trace.Report().Rows <= maxSmallRows {

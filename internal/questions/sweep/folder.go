@@ -20,7 +20,7 @@ type Folder struct {
 	Dir string
 	// Kept lists the copies that [Folder.Write] has made of files that may have been edited.
 	Kept []string
-	// fileNames lists the files of the command, the one that sums the others up last.
+	// fileNames lists the command's output files. The summary file comes last.
 	fileNames []string
 	store     *trial.Store
 }
@@ -64,7 +64,7 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	return f, f.checkUnedited()
 }
 
-// otherSummaryFile returns the file that sums up the other command.
+// otherSummaryFile returns the name of the recommendation's summary file for a sweep, and the reverse.
 func (f *Folder) otherSummaryFile() string {
 	if f.fileNames[len(f.fileNames)-1] == study.SweepFile {
 		return study.RecommendationFile
@@ -95,8 +95,8 @@ func (f *Folder) Create() error {
 	return os.MkdirAll(f.path(study.TrialsDir), 0o777)
 }
 
-// Write replaces the command's files. Those without content are removed, unless the user has edited them.
-// Until all are written, the folder lacks the last one, so that no mix of two results can be taken for one.
+// Write replaces the command's files. Files without content are removed, unless the user has edited them. The summary
+// file is missing until the others are written, so that a mix of two results cannot pass for a complete one.
 func (f *Folder) Write(content map[string][]byte) error {
 	writers := map[string]func(io.Writer) error{}
 	for name, text := range content {
@@ -132,10 +132,7 @@ func (f *Folder) writeFiles(content map[string]func(io.Writer) error) error {
 	}
 
 	// The summary file is removed first and written last, so an incomplete folder has none.
-	err := errors.Join(
-		remove(f.otherSummaryFile()),
-		remove(f.fileNames[len(f.fileNames)-1]),
-	)
+	err := errors.Join(remove(f.otherSummaryFile()), remove(f.fileNames[len(f.fileNames)-1]))
 	for _, name := range f.fileNames {
 		switch {
 		case err != nil:

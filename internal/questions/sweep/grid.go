@@ -1,7 +1,7 @@
 // Package sweep runs every point of a grid of configurations, and sums the trials up.
 //
-// A [Grid] names the points. A [TrialBuilder] resolves each, prices it and gives it the digest under which
-// package trial keeps its outcome. Package recommend searches on the same two.
+// A [Grid] names the points. A [TrialBuilder] resolves each point, adds its GPU prices and computes the digest under
+// which package trial stores its outcome. Package recommend builds its search on the same two types.
 package sweep
 
 import (
@@ -139,23 +139,19 @@ func (g Grid) Apply(base *config.Base, choice []int) (*config.Base, error) {
 	return base.With(set...)
 }
 
-// Sets reports whether some value of the grid gives base a key, or one below it.
+// Sets reports whether some value of the grid, when applied to base, sets key or a key nested in it.
 func (g Grid) Sets(base *config.Base, key string) bool {
 	return slices.ContainsFunc(g, func(axis keys.Axis) bool {
 		return slices.ContainsFunc(axis.Values, func(v keys.Value) bool {
 			if !slices.ContainsFunc(v.Set, func(a keys.Assignment) bool {
 				return keys.Within(key, a.Key) && a.Key != key
 			}) {
-				return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool {
-					return keys.Within(a.Key, key)
-				})
+				return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return keys.Within(a.Key, key) })
 			}
 
 			// The value assigns a whole section above the key, so only applying it shows whether the key is set.
 			changed, _ := base.With(v.Set...) // Check reports errors
-			return slices.ContainsFunc(changed.Changes(base), func(l keys.Leaf) bool {
-				return keys.Within(l.Path, key)
-			})
+			return slices.ContainsFunc(changed.Changes(base), func(l keys.Leaf) bool { return keys.Within(l.Path, key) })
 		})
 	})
 }
@@ -171,7 +167,8 @@ func ChangedSettings(changed, base *config.Base) study.Object {
 
 const varyOnceRemedy = "Vary it in one place, and list all its values there."
 
-// subjectOf names an axis in a message that begins with its place. A flag such as --vary tp=1,2 has named it already.
+// subjectOf names an axis in an error message that begins with axis.At. If that is a flag such as --vary tp=1,2, the
+// name is not repeated.
 func subjectOf(axis *keys.Axis) string {
 	if strings.HasPrefix(axis.At, "--") {
 		return "this setting"
@@ -179,7 +176,7 @@ func subjectOf(axis *keys.Axis) string {
 	return axis.Name
 }
 
-// CannotVary returns the error for a key that an axis must not set. It names the key unless the place of the axis does.
+// CannotVary returns the error for a key that an axis must not set. It names the key unless axis.At already does.
 func CannotVary(axis *keys.Axis, key string) *usererr.Error {
 	subject := key
 	if key == axis.Name {

@@ -10,36 +10,35 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// isLoadUnreached reports whether a trial did not have the load that its point of a grid asks for. A trace as
-// it was recorded is no such request, unless the load is what varies.
+// isLoadUnreached reports whether a trial fell short of the load that its grid point asks for. Replaying a trace as it
+// was recorded asks for no particular load, unless an axis varies the load.
 func isLoadUnreached(axes []string, t *study.Trial) bool {
 	if t.Status != study.OK || t.Load == nil {
 		return false
 	}
-	return slo.FactsOfFindings(t.Findings()...).Unreached ||
-		(slices.ContainsFunc(axes, IsLoad) && !t.Reached())
+	return slo.FactsOfFindings(t.Findings()...).Unreached || (slices.ContainsFunc(axes, IsLoad) && !t.Reached())
 }
 
-// variesCap reports whether the load of a series is a number of slots that cap drawn arrivals.
+// variesCap reports whether the last axis is a concurrency limit on randomly generated arrivals.
 func variesCap(axes []string, r *study.Row) bool {
-	return len(axes) > 0 &&
-		axes[len(axes)-1] == Concurrency &&
-		r.Load != nil &&
-		r.Load.HeldTasks != nil
+	return len(axes) > 0 && axes[len(axes)-1] == Concurrency && r.Load != nil && r.Load.HeldTasks != nil
 }
 
-// hasIdleSlots reports whether no arrival waited for such a cap. The row then has a verdict, but is no knee.
+// hasIdleSlots reports whether the last axis is a concurrency limit at which no arrival had to wait. The row then has a
+// verdict, but cannot be the knee.
 func hasIdleSlots(axes []string, r *study.Row) bool {
 	return variesCap(axes, r) && *r.Load.HeldTasks == 0
 }
 
-// lacksSlots reports whether a row misses only by the wait for such a cap, so that a higher one may pass.
+// lacksSlots reports whether a row misses the target only because arrivals queued at the concurrency limit of the last
+// axis, so that a higher limit may pass.
 func lacksSlots(axes []string, r *study.Row, target *study.Target) bool {
 	f := r.Facts(target)
 	return variesCap(axes, r) && *r.Load.HeldTasks > 0 && f.Overloaded && target.Reaches(f.Lowest)
 }
 
-// findKnees returns the knee of each series: the rows that differ only in the last axis. It also checks their ranges.
+// findKnees returns the knee of each series, which is a group of rows that differ only in the last axis. It also
+// updates the rows with [markKeepsUp].
 func findKnees(results *study.Results) (knees []study.Knee) {
 	last := len(results.Axes) - 1
 	for rows := results.Rows; len(rows) > 0; {
@@ -59,8 +58,9 @@ func findKnees(results *study.Results) (knees []study.Knee) {
 	return knees
 }
 
-// markKeepsUp marks the rows of a series whose fleet keeps up with passes at the slow end of their range. Passes
-// that take k times as long load a fleet as k times the traffic does, so a row at that load shows it.
+// markKeepsUp sets KeepsUp in the rows of a series whose fleet would keep up even if its forward passes were at the
+// slow end of their error range. Passes that take k times as long load a fleet as k times the traffic does, so a row
+// that keeps up at that higher load is the evidence.
 func markKeepsUp(rows []study.Row) {
 	maxKeptUpLoad := 0.0 // the highest load without a long queue
 	for _, r := range rows {
@@ -77,8 +77,9 @@ func markKeepsUp(rows []study.Row) {
 	}
 }
 
-// kneeOf follows a series from its lowest load to the first that misses the target or was not reached. If it
-// has longer runs, only those show that a load is met. Of the loads beside a search, only a given one that misses counts.
+// kneeOf follows a series from its lowest load to the first that misses the target or was not reached. If the series
+// has longer runs, only a longer run can show that a load meets the target. In a search, the loads that the search did
+// not choose are ignored, except for a user's load that is too high.
 func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.Knee) {
 	searched := isSearch(rows)
 	series := slices.DeleteFunc(slices.Clone(rows), func(r study.Row) bool {
@@ -117,8 +118,8 @@ func isTooHigh(r *study.Row, target *study.Target) bool {
 	return !r.Unreached || r.MissesAnyway(target)
 }
 
-// rowFindings returns the findings of a row, whose run did not know that its load is compared with others. The growing
-// queue at a load that a search has chosen in order to find the limit is left out.
+// rowFindings returns the findings of a row's run, adjusted for the comparison with other loads. It leaves out the
+// growing queue at a load that a search has chosen in order to find the limit.
 func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 	findings := r.FindingsUnder(target)
 	if isProbe := r.Purpose != study.Given && r.Saturated; isProbe {

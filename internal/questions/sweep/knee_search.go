@@ -17,14 +17,14 @@ type kneeSearch struct {
 	base          *config.Base
 	grid          Grid
 	pointIndex    int
-	explicitLoads []float64 // the loads that the user has named beside the search
+	explicitLoads []float64 // the loads that the user has listed in addition to "max"
 
-	// predictedKnee is set if this search runs with slower passes. It is the knee at the predicted speed.
+	// predictedKnee is set if this search runs with slower forward passes. It is the knee at the predicted speed.
 	predictedKnee *study.Knee
 
 	rows             []study.Row // by rising load
 	slowerRows       []study.Row
-	repetitionByLoad map[float64]Repetition // of each load that has passed and needs one
+	repetitionByLoad map[float64]Repetition // for each load that has passed and needs a longer run
 	knee             study.Knee
 	dependsOn        []study.Dependence
 }
@@ -40,18 +40,15 @@ func (s *kneeSearch) runLoad(
 ) (study.Row, error) {
 	opts := rowOptions{purpose: purpose, repetition: r, slower: s.predictedKnee != nil}
 	opts.rangeCheck = purpose == study.Given && !opts.slower && r.Copies == 0
-	return s.builder.runRow(ctx, s.base, s.grid.At(load),
-		s.grid.Choice(s.pointIndex), opts)
+	return s.builder.runRow(ctx, s.base, s.grid.At(load), s.grid.Choice(s.pointIndex), opts)
 }
 
-// holds reports whether a row has had its load and meets the target.
+// holds reports whether a row has reached its load and meets the target.
 func (s *kneeSearch) holds(row *study.Row) bool {
-	return row.Meets(&s.builder.Target) &&
-		!row.Unreached &&
-		!hasIdleSlots(s.grid.Names(), row)
+	return row.Meets(&s.builder.Target) && !row.Unreached && !hasIdleSlots(s.grid.Names(), row)
 }
 
-// runAll runs the search, and then the slower one if the builder asks for that.
+// runAll runs the search, and repeats it with slower forward passes if the builder has a SlowerFactor.
 func (s *kneeSearch) runAll(ctx context.Context) error {
 	if err := s.search(ctx); err != nil || s.builder.SlowerFactor == 0 {
 		return err
@@ -85,8 +82,7 @@ func (s *kneeSearch) search(ctx context.Context) error {
 			return err
 		}
 		s.rows = append(s.rows, row)
-		if isTooHigh(&row, &s.builder.Target) &&
-			!lacksSlots(s.grid.Names(), &row, &s.builder.Target) {
+		if isTooHigh(&row, &s.builder.Target) && !lacksSlots(s.grid.Names(), &row, &s.builder.Target) {
 			minMissedLoad = min(minMissedLoad, load)
 		}
 	}
@@ -99,8 +95,8 @@ func (s *kneeSearch) search(ctx context.Context) error {
 	}
 
 	first := firstLoad(s.axis(), max(1, instances))
-	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad,
-		&s.builder.Target, func(load float64) (study.Row, error) {
+	searchRows, err := searchMaxLoad(s.grid.Names(), first, minMissedLoad, &s.builder.Target,
+		func(load float64) (study.Row, error) {
 			// An explicit load has already run, so its row is reused.
 			if i := slices.Index(s.explicitLoads, load); i >= 0 {
 				row := s.rows[i]
@@ -125,14 +121,15 @@ func (s *kneeSearch) search(ctx context.Context) error {
 	return err
 }
 
-// tryLoad runs a load on the given traffic, or on a longer one if that is too short to reach it.
+// tryLoad runs a load on the given traffic. If the trial passes and needs confirming, tryLoad records the repetition
+// for that. It runs the repetition at once if the load was not reached and the user has not set the traffic's length.
 func (s *kneeSearch) tryLoad(ctx context.Context, load float64, purpose study.Purpose) (study.Row, error) {
 	row, err := s.runLoad(ctx, load, purpose, Repetition{})
 	if err != nil || !row.Meets(&s.builder.Target) {
 		return row, err
 	}
 
-	p, _ := s.pointAt(load) // it has run
+	p, _ := s.pointAt(load) // the point has just run, so it resolves
 	r, ok := RepetitionOf(p.Plan, row.Trial)
 	if !ok || r.Exempts(row.Trial) {
 		return row, nil
@@ -167,8 +164,7 @@ func (s *kneeSearch) addLoads(ctx context.Context) error {
 	}
 	for _, fraction := range []float64{0.25, 0.5} {
 		load := NewBracket(s.axis()).Times(*knee, fraction)
-		if load < minScale ||
-			slices.ContainsFunc(s.rows, func(r study.Row) bool { return r.AtLoad == load }) {
+		if load < minScale || slices.ContainsFunc(s.rows, func(r study.Row) bool { return r.AtLoad == load }) {
 			continue
 		}
 
@@ -223,7 +219,7 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 	}
 
 	// The cases can skip the repetition if the given traffic has led to nearly the same answer.
-	p, _ := s.pointAt(cmp.Or(maxLoad, lowest.AtLoad)) // it has run
+	p, _ := s.pointAt(cmp.Or(maxLoad, lowest.AtLoad)) // the point has run, so it resolves
 	givenSuffices := !passedRow.Longer && maxLoad*defaultPrecision >= passedRow.AtLoad && !p.HasFewRows()
 	if givenSuffices {
 		repetition = Repetition{}
@@ -231,7 +227,8 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 	return s.runSensitivityCases(ctx, p, maxLoad, repetition)
 }
 
-// runSensitivityCases tests the highest load of a point. If that is 0, only the cases run that could give it one.
+// runSensitivityCases tests whether maxLoad depends on the point's assumptions. If maxLoad is 0, the harder cases are
+// skipped, since they cannot lower it.
 func (s *kneeSearch) runSensitivityCases(ctx context.Context, p *Point, maxLoad float64, longer Repetition) error {
 	cases := slices.DeleteFunc(p.Opposites(), func(c *SensitivityCase) bool { return c.Harder && maxLoad == 0 })
 	for _, c := range cases {
@@ -282,7 +279,9 @@ func (s *kneeSearch) confirmByLongerRuns(ctx context.Context, passedLoad float64
 		if s.holds(&row) {
 			lastHoldingRow = len(s.rows) - 1
 		}
-		return VerdictOf(s.holds(&row) || row.Status == study.Refused), nil // the screen gives the reason of a refusal
+
+		// A refused trial stops the lowering too. The command's output gives the reason for the refusal.
+		return VerdictOf(s.holds(&row) || row.Status == study.Refused), nil
 	})
 
 	if lastHoldingRow >= 0 && maxLoad <= wellBelow*passedLoad {

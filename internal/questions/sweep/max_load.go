@@ -18,7 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// Max is the value of an axis that stands for a search for the highest load that meets the target.
+// Max is the value of an axis that requests a search for the highest load that meets the target.
 const Max = "max"
 
 // Searchable lists the loads that take [Max].
@@ -93,7 +93,7 @@ func hasValidLoads(a keys.Axis) bool {
 	return len(slices.Compact(loads)) == len(a.Values)-1
 }
 
-// At returns a grid that searches with one load in place of the search.
+// At returns a copy of the grid in which the last axis, the search, has load as its only value.
 func (g Grid) At(load float64) Grid {
 	g = slices.Clone(g)
 	axis, label := &g[len(g)-1], labelOf(load)
@@ -106,9 +106,9 @@ func (g Grid) At(load float64) Grid {
 
 func labelOf(load float64) string { return strconv.FormatFloat(load, 'f', -1, 64) }
 
-// ParseLoad returns the load that a value of an axis stands for, or 0.
+// ParseLoad parses the label of an axis value as a load. It returns 0 if the label is not a number.
 func ParseLoad(label string) float64 {
-	load, _ := strconv.ParseFloat(label, 64) // a load that is no number is refused
+	load, _ := strconv.ParseFloat(label, 64) // an invalid load is rejected elsewhere
 	return load
 }
 
@@ -131,7 +131,7 @@ func (tb *TrialBuilder) Trials(g Grid, s Shard) int {
 	return s.Size(g)
 }
 
-// firstLoad returns the load with which a search on an axis starts, for so many instances.
+// firstLoad returns the load with which a search starts.
 func firstLoad(axis string, instances int) float64 {
 	if CountsSlots(axis) {
 		return float64(usersPerInstance * instances)
@@ -199,8 +199,8 @@ func (tb *TrialBuilder) searchKnees(ctx context.Context, base *config.Base, g Gr
 
 // SearchLive is [RunRising] for a grid of one axis that searches.
 func SearchLive(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
-	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1),
-		&target, func(load float64) (row study.Row, err error) {
+	rows, err := searchMaxLoad(g.Names(), firstLoad(g[0].Name, 1), math.Inf(1), &target,
+		func(load float64) (row study.Row, err error) {
 			row = liveRow(g[0].Name, labelOf(load), study.Searching)
 			row.Trial, err = try(row.Labels[0])
 			if err != nil {
@@ -227,8 +227,9 @@ func summarizeSearch(axes []string, rows []study.Row, target study.Target) *stud
 	return s
 }
 
-// searchFindings returns the findings of a search. Those of the loads that were neither given nor end at a knee are
-// notes, except that the servers would not start, which holds at any load.
+// searchFindings returns the findings of a search. A finding keeps its weight if it occurs at a load that the user gave
+// or that bounds a knee. The others become notes, except the finding that the servers would not start, which holds at
+// any load.
 func searchFindings(s *study.Sweep) metrics.Findings {
 	shown := s.Rows
 	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {
@@ -257,9 +258,9 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 	return findings
 }
 
-// searchMaxLoad searches for the highest load, and returns the rows by rising load, also with an error. A load that
-// cannot run, or that passes without being reached, ends the search. No load from minMissedLoad on holds, even if it
-// passes by chance.
+// searchMaxLoad searches for the highest load that meets the target. It returns the rows by rising load, even on an
+// error. A load that cannot run, or that passes without being reached, ends the search. A pass at minMissedLoad or
+// above is put down to chance, and counts as a miss.
 func searchMaxLoad(
 	axes []string, first, minMissedLoad float64, target *study.Target, try func(load float64) (study.Row, error),
 ) (rows []study.Row, err error) {
@@ -281,7 +282,5 @@ func searchMaxLoad(
 }
 
 func sortByLoad(rows []study.Row) {
-	slices.SortStableFunc(rows, func(a, b study.Row) int {
-		return cmp.Compare(a.AtLoad, b.AtLoad)
-	})
+	slices.SortStableFunc(rows, func(a, b study.Row) int { return cmp.Compare(a.AtLoad, b.AtLoad) })
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// checkMemory rejects a large log of which a study cannot hold what it needs: all calls, or with a
-// [TrialBuilder.Thinning] those of the excerpt. The sizes are estimates, and may exceed the limit by the factor slack.
+// checkMemory rejects a large log if the calls that a study needs would not fit in memory: all calls, or those of the
+// excerpt if thinning is not 0. The sizes are estimates, and may exceed the limit by the factor slack.
 func checkMemory(t trace.Trace, thinning int, limit memory.Limit, slack float64) error {
 	const (
 		scoredCallBytes  = 150
 		keptCallBytes    = 400
 		blockIDBytes     = 8
 		keptSamples      = 5    // the sample, a busiest hour of up to twice its size, and their prefix trees
-		liveHeapFraction = 0.75 // the collector needs the rest
-		sliceFraction    = 0.25 // a slice is also copied
+		liveHeapFraction = 0.75 // the garbage collector needs the rest
+		sliceFraction    = 0.25 // of the memory, for the advised slice of the trace, which is also copied
 	)
 
 	r := t.Report()
@@ -55,8 +55,8 @@ func checkMemory(t trace.Trace, thinning int, limit memory.Limit, slack float64)
 			"reprise trace slice FILE%s --calls %d --out peak.jsonl.zst", fromFlag, maxSliceCalls)
 }
 
-// busiestPeriodFlag returns --from-ms for the shortest time in which a fraction of the tasks arrive, or "" if they lack
-// times.
+// busiestPeriodFlag returns a --from-ms flag with the start of the shortest period in which the given fraction of the
+// tasks arrive. It returns "" if some tasks have no timestamp.
 func busiestPeriodFlag(t trace.Trace, fraction float64) (flag string, err error) {
 	var releaseMs []float64
 	err = trace.Each(t, func(task *trace.Task) error {
@@ -93,7 +93,7 @@ func (tb *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) e
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	_, _ = f.Write(text) // a part of the sample only lowers the estimate
+	_, _ = f.Write(text) // a partial write only lowers the estimate
 
 	settings.Path = []string{f.Name()}
 	t, err := settings.Open()
@@ -111,11 +111,12 @@ func (tb *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) e
 
 const sampledOneIn = 200
 
-// sampleLines returns evenly spread runs of the lines of a large text file, and the number of all that it could read.
-// The first run holds the header, and each shows whether neighbouring rows form one task.
+// sampleLines returns evenly spaced runs of consecutive lines of a large text file, and the total number of lines that
+// it could read. The first run holds the header. Runs, unlike single lines, show whether neighbouring rows form one
+// task.
 func sampleLines(path string) (text []byte, numLines int) {
 	const linesPerRun = 50
-	const minBytes = 8 << 20 // a pipe, which can be read only once, has fewer
+	const minBytes = 8 << 20 // also excludes a pipe, which can be read only once
 	if info, err := os.Stat(path); err != nil || info.Size() < minBytes {
 		return nil, 0
 	}

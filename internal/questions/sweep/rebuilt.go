@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// rebuiltTracePath is where the folder of a study keeps rebuilt traffic. The name follows the content, so that a study
-// on a later period replaces nothing that an earlier answer needs.
+// rebuiltTracePath is where the folder of a study stores traffic that was rebuilt from a server's metrics. The name
+// includes a digest of the content, so that a study of a later period replaces nothing that an earlier answer needs.
 func rebuiltTracePath(dir string, t trace.Trace) string {
 	return filepath.Join(dir, fmt.Sprintf("rebuilt-%.8s.jsonl", strings.TrimPrefix(rundir.Digest(t), "sha256:")))
 }
@@ -32,16 +32,19 @@ func (f *Folder) Keep(builder *TrialBuilder) error {
 	return nil
 }
 
-// WithKeptTrace returns a configuration that reads the point's traffic from the folder of its study, if that is rebuilt.
+// WithKeptTrace returns b with the trace that [Folder.Keep] stores in dir, if the point's traffic was rebuilt from a
+// server's metrics. Otherwise it returns b unchanged.
 func (p *Point) WithKeptTrace(b *config.Base, dir string) *config.Base {
 	if p.trace == nil || p.trace.Header().Format != frommetrics.Format {
 		return b
 	}
-	b, _ = b.Without("trace").With(newAssignment("trace.path", strconv.Quote(rebuiltTracePath(dir, p.trace)))) // a valid assignment
+
+	// The assignment is valid, so With cannot fail.
+	b, _ = b.Without("trace").With(newAssignment("trace.path", strconv.Quote(rebuiltTracePath(dir, p.trace))))
 	return b
 }
 
-// checkVariedPaths rejects a secret in the value of an axis, which the results name.
+// checkVariedPaths rejects a varied trace URL that may hold a secret, because the results show the values of each axis.
 func checkVariedPaths(base, varied *config.Base) error {
 	for _, path := range varied.Written().Trace.Path {
 		if path != traffic.RedactURL(path) && !slices.Contains(base.Written().Trace.Path, path) {

@@ -13,19 +13,20 @@ const ContextStep = deploy.ContextStep
 // Repair describes the servers of a pool that do not start, and what may be lowered so that they do.
 type Repair struct {
 	// Start returns the pool with limits on the sequences of a pass and on the context, or nil if its
-	// servers would not start. A limit of 0 stays as it is.
+	// servers would not start. An argument of 0 leaves that limit unchanged.
 	Start func(sequences, context int) *run.Pool
 
+	// FixedSequences forbids lowering the limit on sequences.
 	FixedSequences bool
-	Context        int // the tokens that it has now; 0 if it must stay
-	LongestCall    int // which the context must still hold
+	Context        int // the current context length in tokens; 0 if it must not be lowered
+	LongestCall    int // tokens of the longest call, which the context must still hold
 	// Longest asks for the longest context that fits even if the server has a little less memory than estimated,
 	// and not for the shortest that holds every call.
 	Longest bool
 }
 
-// Limits lowers the sequences to a power of two and then the context, as far as the servers need it.
-// A limit that stays is 0. It reports false if no limits let them start.
+// Limits lowers the sequences to a power of two, and then the context, as far as is needed for the servers to start. It
+// returns 0 for a limit that stays unchanged. ok is false if no limits let the servers start.
 func (r Repair) Limits() (sequences, context int, ok bool) {
 	minSequences, minContext := 1, (r.LongestCall+ContextStep-1)/ContextStep*ContextStep
 	if r.FixedSequences {

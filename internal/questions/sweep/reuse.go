@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// minHitRateGap is the fraction of the prompt tokens from which lost cache hits may decide between two systems.
+// minHitRateGap is the smallest difference in cache hit rates that may decide between two systems.
 const minHitRateGap = 0.1
 
 // hitRateFindings warns if a system misses the target with far fewer cache hits than one that meets it under the
@@ -29,8 +29,7 @@ func hitRateFindings(results *study.Results) (findings metrics.Findings) {
 	for i := range results.Rows {
 		row := &results.Rows[i]
 		load := trafficKey(results.Axes, row)
-		if row.Meets(results.Target) &&
-			(winners[load] == nil || hitRateOf(row) > hitRateOf(winners[load])) {
+		if row.Meets(results.Target) && (winners[load] == nil || hitRateOf(row) > hitRateOf(winners[load])) {
 			winners[load] = row
 		}
 	}
@@ -38,11 +37,7 @@ func hitRateFindings(results *study.Results) (findings metrics.Findings) {
 	for i := range results.Rows {
 		loser := &results.Rows[i]
 		winner := winners[trafficKey(results.Axes, loser)]
-		if winner == nil ||
-			loser.Meets(results.Target) ||
-			!isRouted(loser) ||
-			loser.GPUs == nil ||
-			winner.GPUs == nil {
+		if winner == nil || loser.Meets(results.Target) || !isRouted(loser) || loser.GPUs == nil || winner.GPUs == nil {
 			continue
 		}
 		if *loser.GPUs >= *winner.GPUs &&
@@ -61,7 +56,7 @@ func changesReuse(axis string) bool {
 	return strings.Contains(axis, "router") || strings.Contains(axis, "cache") || strings.Contains(axis, "caching")
 }
 
-// differOnlyInReuse reports whether two rows have other routers or caches, and are otherwise equal.
+// differOnlyInReuse reports whether two rows have equal settings apart from their routers and caches.
 func differOnlyInReuse(a, b *study.Row) bool {
 	others := func(row *study.Row) map[string]string {
 		values := map[string]string{}

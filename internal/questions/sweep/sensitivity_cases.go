@@ -24,13 +24,13 @@ import (
 // value that the user has set is no assumption.
 type SensitivityCase struct {
 	Name string
-	// Harder says that it can only need a larger fleet. Otherwise it can only need a smaller one.
+	// Harder is set if the case can only call for a larger fleet. Otherwise it can only call for a smaller one.
 	Harder bool
 	// Set holds its changes to the configuration.
 	Set []keys.Assignment
 
 	condition, remedy string            // "if CONDITION; REMEDY would settle it"
-	plainCondition    string            // the condition without the spelling of its settings
+	plainCondition    string            // the condition without the flags and keys in parentheses
 	easedSettings     map[string]string // the values in Set, if it makes assumed traffic easier
 	// prepare reports whether a point makes the assumption, and fills in the changes.
 	prepare                func(*SensitivityCase, *Point) bool
@@ -38,7 +38,8 @@ type SensitivityCase struct {
 	rereadTrace            func() (trace.Trace, error)    // replaces the trace, if set
 	continuesConversations bool                           // as in [run.Variation]
 
-	findingCode string // of the cautions that it replaces, besides the one that states its assumption
+	// findingCode is the code of further cautions that the case replaces, besides the one that states its assumption.
+	findingCode string
 }
 
 // sensitivityCases lists the assumptions that are tested. bench/degraded measures how often each moves an answer.
@@ -161,7 +162,7 @@ func (p *Point) Opposites() (cases []*SensitivityCase) {
 	return cases
 }
 
-// Dependence returns the entry of a case that does not move the answer, without its value.
+// Dependence returns the case's entry in the results. The caller fills in whether and where the answer moves.
 func (c *SensitivityCase) Dependence() *study.Dependence {
 	d := &study.Dependence{
 		Assumption: c.Name,
@@ -177,7 +178,8 @@ func (c *SensitivityCase) replaces(f metrics.Finding) bool {
 	return f.Assumption == c.Name || f.Code == c.findingCode
 }
 
-// addCondition adds a part to the condition, with the assignments that it stands for.
+// addCondition adds a clause to the condition, and the matching assignments to Set. settingHint shows the user the flag
+// or key, and may be "".
 func (c *SensitivityCase) addCondition(condition, settingHint string, set ...keys.Assignment) {
 	c.condition = human.Join(" and ", c.condition, human.Join(" ", condition, settingHint))
 	c.plainCondition = human.Join(" and ", c.plainCondition, condition)
@@ -213,7 +215,8 @@ func (p *Point) assumesPoisson() bool {
 	return a.Rate != nil && a.Process == ""
 }
 
-// allowsSpread reports whether the user has left the spread of assumed traffic open, and the context has room for one.
+// allowsSpread reports whether the user has not set how much the lengths of assumed traffic vary, and lengths with the
+// given spread fit in the context.
 func (p *Point) allowsSpread(spread float64) bool {
 	t := *p.Plan.Assumed
 	t.Spread = spread
@@ -222,8 +225,8 @@ func (p *Point) allowsSpread(spread float64) bool {
 	return p.Plan.Assumed.OpenSpread && err == nil
 }
 
-// harderTraffic adds bursts if Poisson arrivals are assumed, and otherwise widens the lengths. With both, no real trace
-// is as hard.
+// harderTraffic adds bursts if Poisson arrivals are assumed, and otherwise makes the lengths vary more. Both changes
+// together would be harder than any real trace.
 func harderTraffic(c *SensitivityCase, p *Point) bool {
 	const spread = 1.5
 	if p.Plan.Assumed == nil {
@@ -233,14 +236,12 @@ func harderTraffic(c *SensitivityCase, p *Point) bool {
 	switch t := *p.Plan.Assumed; {
 	case p.assumesPoisson():
 		c.addCondition(burstsCondition, "", burstyArrivals...)
-	case t.OpenSpread && t.Spread == 0: // a job or a benchmark gets the spread of other traffic, as far as its context allows
+	case t.OpenSpread && t.Spread == 0:
+		// A job or a benchmark gets the default spread, as far as its context allows.
 		t.Spread = frommeans.DefaultSpread
 		if _, err := t.Sample(uint64(p.Plan.Seed)); err == nil && t.Spread > 0 {
-			c.addCondition(
-				"the lengths vary",
-				fmt.Sprintf("(trace.spread=%v)", t.Spread),
-				newAssignment("trace.spread", t.Spread),
-			)
+			c.addCondition("the lengths vary", fmt.Sprintf("(trace.spread=%v)", t.Spread),
+				newAssignment("trace.spread", t.Spread))
 		}
 	case p.allowsSpread(spread):
 		c.addCondition("lengths vary more", "", newAssignment("trace.spread", spread))
@@ -248,9 +249,9 @@ func harderTraffic(c *SensitivityCase, p *Point) bool {
 	return c.Set != nil
 }
 
-// easierTraffic takes back what Reprise has invented: the spread of the lengths, and the conversations that hold the cached
-// tokens. If the user has stated the shared prefix, it shortens their pauses, but only under a rate, because users who
-// pause less send more.
+// easierTraffic removes what Reprise has added to assumed traffic: the spread of the lengths, and the conversations
+// that account for the cached tokens. If the user has set the shared prefix, the conversations stay and get shorter
+// think times instead. That needs a set rate, because a fixed number of users who pause less send more requests.
 func easierTraffic(c *SensitivityCase, p *Point) bool {
 	t := p.Plan.Assumed
 	if t == nil {
@@ -261,15 +262,14 @@ func easierTraffic(c *SensitivityCase, p *Point) bool {
 	if t.Spread > 0 && p.allowsSpread(0) {
 		c.easeTraffic("all lengths are equal", "(trace.spread=0)", "trace.spread", 0)
 		c.findingCode = "long_prompts"
-		if frommeans.HasClients(&p.Plan.Arrival) { // equal requests that start together stay in step, and wait for each other
+		if frommeans.HasClients(&p.Plan.Arrival) {
+			// Equal requests that start together stay in step, and wait for each other.
 			c.addCondition("the clients start one after another, unlike a benchmark's", "")
 		}
 	}
 
 	cachedTokens := int(t.Cached * t.Input)
-	hasPauses := p.Plan.Arrival.Mode == workload.ModeTrace &&
-		p.Plan.Arrival.Rate != nil &&
-		p.trace.Header().Extended
+	hasPauses := p.Plan.Arrival.Mode == workload.ModeTrace && p.Plan.Arrival.Rate != nil && p.trace.Header().Extended
 	if cachedTokens > t.SystemPrompt && !p.Base.Mentions("trace.shared_prefix") {
 		c.easeTraffic("the cached tokens are one shared prefix",
 			fmt.Sprintf("(--shared-prefix %d)", cachedTokens), "trace.shared_prefix", cachedTokens)
@@ -281,14 +281,15 @@ func easierTraffic(c *SensitivityCase, p *Point) bool {
 
 const fewRows = 100
 
-// HasFewRows reports whether a point draws arrivals for a sample of under 100 requests. Only their repetition
-// is a load.
+// HasFewRows reports whether a point generates arrivals for a trace of under 100 requests. So few requests build up a
+// load only if they are repeated.
 func (p *Point) HasFewRows() bool {
 	r := p.trace.Report()
 	return p.Plan.Assumed == nil && p.Plan.Arrival.Rate != nil && r.Independent && r.Calls < fewRows
 }
 
-// otherLengths moves the mean lengths of a few rows by two standard errors. Prompts with content keep theirs.
+// otherLengths moves the mean lengths of a trace with few rows by two standard errors. It does not apply if the prompts
+// have content.
 func otherLengths(c *SensitivityCase, p *Point) bool {
 	standardErrors := -2.0
 	if c.Harder {
@@ -309,7 +310,7 @@ func burstsOfFewRows(c *SensitivityCase, p *Point) bool {
 	return p.HasFewRows() && p.assumesPoisson() && p.trace.Report().Summary != ""
 }
 
-// readerAssumes prepares the case for a guess that the reader of a log has listed.
+// readerAssumes prepares the case if the trace's reader has listed an assumption of the same name.
 func readerAssumes(c *SensitivityCase, p *Point) bool {
 	for _, a := range p.trace.Report().Assumptions {
 		if a.Name == c.Name {
@@ -320,6 +321,7 @@ func readerAssumes(c *SensitivityCase, p *Point) bool {
 	return false
 }
 
+// readerAssumesTimes is [readerAssumes] for a case that applies only if the log is replayed at its own timestamps.
 func readerAssumesTimes(c *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
 	return a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil && readerAssumes(c, p)
@@ -341,12 +343,12 @@ func withRouter(mode string) func(*Point) []keys.Assignment {
 	}
 }
 
-// mayBeConversations needs a prefix cache, and arrivals in time, whether logged or drawn. A log with its own times must
-// also show a sign of conversations, or else every such log would get the row.
+// mayBeConversations prepares the case in which prompts continue conversations. The case needs a prefix cache, and
+// arrival times, whether logged or generated. A log with its own times and at least fewRows calls must also show a sign
+// of conversations, or else the case would be reported for every such log.
 func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
-	hasTimes := a.Rate != nil ||
-		(a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil)
+	hasTimes := a.Rate != nil || (a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil)
 	c.continuesConversations = true
 	hasPrefixCache := slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool {
 		return pool.Engine.EnablePrefixCaching
@@ -362,7 +364,8 @@ func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	return showsConversations || err != nil // its trials report the error
 }
 
-// assumesAcceptance leaves the caution in place if it also warns that the server may not load its drafts.
+// assumesAcceptance prepares the case with lower draft acceptance rates. The case does not replace the caution about
+// those rates if the caution also warns that the server may not load its drafts.
 func assumesAcceptance(c *SensitivityCase, p *Point) bool {
 	c.findingCode = c.Name
 	for i := range p.Plan.Pools {
@@ -393,7 +396,8 @@ func assumesText(c *SensitivityCase, p *Point) bool {
 	return slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool { return pool.AssumesText() })
 }
 
-// hasTightCache leaves the caution in place if it says more than that one GB matters.
+// hasTightCache prepares the case with one GB less of KV cache. The case does not replace the caution about memory if
+// the caution warns of a greater risk, such as a server that does not start.
 func hasTightCache(c *SensitivityCase, p *Point) bool {
 	for i := range p.Plan.Pools {
 		if _, isRisky := p.Plan.Pools[i].TightCache(); isRisky {

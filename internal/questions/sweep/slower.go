@@ -19,7 +19,8 @@ func (tb *TrialBuilder) slowerConfig(b *config.Base) (*config.Base, error) {
 	})...)
 }
 
-// addSlower adds the rows with slower passes to a sweep of loads, as points and knees. They have the same series.
+// addSlower adds the rows with slower forward passes to a sweep of loads, as points and knees. The rows must form the
+// same series as the sweep's own, in the same order.
 func (tb *TrialBuilder) addSlower(s *study.Sweep, rows []study.Row) {
 	slower := study.Results{Axes: s.Axes, Rows: rows, Target: &s.Target}
 	s.SlowerFactor = tb.SlowerFactor
@@ -29,7 +30,6 @@ func (tb *TrialBuilder) addSlower(s *study.Sweep, rows []study.Row) {
 	}
 }
 
-// withSlower returns a knee that has its slower one.
 func withSlower(knee, slower study.Knee) study.Knee {
 	slower.Searched = knee.Searched
 	if slower.At != nil {
@@ -39,7 +39,7 @@ func withSlower(knee, slower study.Knee) study.Knee {
 	return knee
 }
 
-// asSlower marks a point as one with slower passes. That is a scenario, to which no error range applies.
+// asSlower marks a point as one with slower passes. That is a what-if case, to which no error range applies.
 func asSlower(p study.Point) study.Point {
 	p.Slower = true
 	p.Expected = nil

@@ -106,10 +106,8 @@ func (tb *TrialBuilder) runRows(
 ) ([]study.Row, error) {
 	rows := make([]study.Row, shard.Size(g))
 	err := tb.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
-		rows[i], err = tb.runRow(ctx, base, g, g.Choice(shard.Index+i*shard.Of), rowOptions{
-			purpose: study.Given,
-			slower:  slower,
-		})
+		rows[i], err = tb.runRow(ctx, base, g, g.Choice(shard.Index+i*shard.Of),
+			rowOptions{purpose: study.Given, slower: slower})
 		tb.finishRow(&rows[i])
 		return err
 	})
@@ -171,7 +169,8 @@ func (tb *TrialBuilder) runRow(
 	return row, nil
 }
 
-// finishRow checks the trial of a row, if it has one, and keeps only as much of it as the results show.
+// finishRow applies Judge to the row's trial, if there is one, and drops the parts of its summary that the results do
+// not show.
 func (tb *TrialBuilder) finishRow(row *study.Row) {
 	if row.Trial == nil {
 		return
@@ -219,7 +218,7 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 	sweep.Job = areJobs(axes, rows)
 	for i := range rows {
 		rows[i].Unreached = isLoadUnreached(axes, rows[i].Trial)
-		if sweep.Job && target.SLA == nil { // only its end is a result
+		if sweep.Job && target.SLA == nil { // the only result of such a job is its end time
 			rows[i].Queue = nil
 		}
 	}
@@ -259,14 +258,15 @@ func areJobs(axes []string, rows []study.Row) bool {
 		!slices.ContainsFunc(rows, isOther)
 }
 
-// lacksWindows reports whether trials ran, and none had a window that counts.
+// lacksWindows reports whether trials ran, and none had a window with enough arrivals to be scored.
 func lacksWindows(rows []study.Row) bool {
 	ran := func(r study.Row) bool { return r.Status == study.OK }
 	return slices.ContainsFunc(rows, ran) &&
 		!slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil })
 }
 
-// UnusedWindowFinding returns the finding for a target with windows of which none counts.
+// UnusedWindowFinding returns the finding that no window had enough arrivals to be scored, or nil if the target has no
+// windows.
 func UnusedWindowFinding(t *study.Target) metrics.Findings {
 	if t.WindowMs == nil {
 		return nil
@@ -276,7 +276,8 @@ func UnusedWindowFinding(t *study.Target) metrics.Findings {
 	}
 }
 
-// groupFindings returns one finding for each kind that the trials have, with their number and an example.
+// groupFindings merges the trials' findings into one of each kind. Unless all trials have the same finding, its text
+// names one trial as an example and counts the others.
 func groupFindings(results *study.Results) (findings metrics.Findings) {
 	type kind struct {
 		metrics.Finding
@@ -297,8 +298,8 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 				if k.Finding == f {
 					return true
 				}
-				// A finding with other words joins a kind only if it is from another trial, and never for no_effect,
-				// whose words name the setting that is ignored.
+				// A finding with a different text joins a kind only if it is from another trial, and never for
+				// no_effect, whose text names the setting that is ignored.
 				isSimilar := k.Code == f.Code && k.Weight == f.Weight && f.Code != "no_effect"
 				return isSimilar && k.exampleRow != i && !slices.Contains(seen, k)
 			})
@@ -310,8 +311,7 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 			k.numTrials = k.numTrials + 1
 			k.allEqual = k.allEqual && k.Finding == f
 			seen = append(seen, k)
-			if f.Code == "peak_missed" &&
-				hidesWorsePeak(&results.Rows[i], &results.Rows[k.exampleRow], results.Target) {
+			if f.Code == "peak_missed" && hidesWorsePeak(&results.Rows[i], &results.Rows[k.exampleRow], results.Target) {
 				k.Finding = f
 				k.exampleRow = i
 			}
@@ -320,11 +320,9 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 
 	for _, k := range kinds {
 		if k.numTrials < numRan {
-			k.Finding = k.AtMost(metrics.Caution) // the other rows are answers
+			k.Finding = k.AtMost(metrics.Caution) // the results of the other rows are still valid
 		}
-		switch where := study.PointName(results.Axes, func(i int) string {
-			return results.Rows[k.exampleRow].Labels[i]
-		}); {
+		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.exampleRow].Labels[i] }); {
 		case k.Setting != "" && hasEffect(results.Rows, k.Setting):
 		case k.allEqual && k.numTrials == numRan:
 			findings.Join(k.Finding)
@@ -338,7 +336,7 @@ func groupFindings(results *study.Results) (findings metrics.Findings) {
 	return findings
 }
 
-// hasEffect reports whether some trial uses a setting that all of them are given.
+// hasEffect reports whether some trial uses a setting. It is false for a setting that the sweep varies.
 func hasEffect(rows []study.Row, setting string) (used bool) {
 	for _, r := range rows {
 		for _, varied := range r.Settings {
@@ -361,9 +359,8 @@ func hidesWorsePeak(r, other *study.Row, target *study.Target) bool {
 	return r.MissedPeak != nil && other.MissedPeak != nil && r.MissedPeak.Attainment < other.MissedPeak.Attainment
 }
 
-// RunRising runs the loads of an axis one by one in rising order, for a server that can bear only one at
-// a time. After two failures in a row it skips the rest. If try returns an error, Rising returns it with
-// the trials so far.
+// RunRising runs the loads of an axis one by one in rising order, for a server that can bear only one at a time. After
+// two consecutive failures it skips the rest. If try returns an error, RunRising returns it with the trials so far.
 func RunRising(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (s *study.Sweep, err error) {
 	var rows []study.Row
 	for _, v := range g[0].Values {

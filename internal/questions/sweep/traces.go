@@ -15,23 +15,21 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// openedTrace is a trace that was opened, with the digest of what was read.
 type openedTrace struct {
 	trace  trace.Trace
 	digest string
 }
 
-// Open reads the traces of a grid. It keeps a single one in memory, unless that is large and has an excerpt, and of
-// several as many as [AreSmallTraces] accepts. The others are read again for each trial, and must not change.
+// Open reads the traces of a grid. A grid's only trace stays in memory, unless it is large and has an excerpt. Of
+// several traces, as many stay in memory as [AreSmallTraces] accepts. The others are read again for each trial, and
+// must not change.
 func (tb *TrialBuilder) Open(base *config.Base, g Grid) error {
 	const maxPooled = 3 // large traces, each of which stays in memory once it is scaled or repeated
 	tb.tracesBySettings = map[string]openedTrace{}
 	tb.Target.SLA = base.Written().SLA
 
 	// Only the axes that change the trace matter here.
-	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool {
-		return !Grid{a}.Sets(base, "trace")
-	})
+	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool { return !Grid{a}.Sets(base, "trace") })
 	var opened []trace.Trace
 	for i := range g.Size() {
 		cfg, err := g.Apply(base, g.Choice(i))
@@ -39,7 +37,7 @@ func (tb *TrialBuilder) Open(base *config.Base, g Grid) error {
 			return err
 		}
 		if len(g) == 0 {
-			cfg = base // so that it learns how the trace is read
+			cfg = base // so that OpenTrace records in base how the trace is read
 			if err := tb.checkMemoryEarly(cfg.Written(), memory.Available()); err != nil {
 				return err
 			}
@@ -114,7 +112,8 @@ func newOpenedTrace(t trace.Trace, inMemory bool) (opened openedTrace, err error
 	return opened, err
 }
 
-// filesRead returns the files that a pass over a trace reads. Rebuilt traffic only bears the name of its source.
+// filesRead returns the files that a pass over a trace reads. Traffic that was rebuilt from metrics reads none,
+// although its report names its source.
 func filesRead(t trace.Trace) []trace.File {
 	if t.Header().Format == frommetrics.Format {
 		return nil
@@ -137,7 +136,7 @@ func AreSmallTraces(traces ...trace.Trace) bool {
 	return rows <= maxSmallRows && bytes <= maxBytes
 }
 
-// checkFilesUnchanged rejects a file that has changed between two ways of reading it.
+// checkFilesUnchanged returns an error if two traces have read the same file and found different content.
 func checkFilesUnchanged(traces []trace.Trace) error {
 	digests := map[string]string{}
 	for _, t := range traces {

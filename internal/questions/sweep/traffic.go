@@ -14,9 +14,10 @@ type Traffic struct {
 	Opposite *SensitivityCase // of an assumption, or nil
 	// AnswerTokens, unless it is 0, is the length to which each answer is cut.
 	AnswerTokens int32
-	// NoGaps is for a trial that is no row of the results, which alone show inter-token latencies.
+	// NoGaps leaves out inter-token latencies. Only trials that become rows of the results need them.
 	NoGaps bool
-	// NoFullLoad leaves out the second run at full load, which otherwise checks the copies of a rate.
+	// NoFullLoad skips the second run at full load, which otherwise checks the rate of repeated traffic against the
+	// fleet's capacity.
 	NoFullLoad bool
 }
 

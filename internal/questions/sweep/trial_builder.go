@@ -34,7 +34,7 @@ type TrialBuilder struct {
 	Judge func(summary []byte) error
 	// Tell, if set, receives an event for each trial and each knee. Goroutines call it concurrently.
 	Tell func(study.Event)
-	// SlowerFactor, if above 0, makes a sweep repeat its loads with passes that take so many times as long.
+	// SlowerFactor, if above 0, makes a sweep repeat its loads with the time of each forward pass multiplied by it.
 	SlowerFactor float64
 
 	tracesBySettings map[string]openedTrace
@@ -51,15 +51,15 @@ type Point struct {
 	Sections []string
 	// Variation changes the traffic. Set it before the point runs.
 	Variation run.Variation `json:",omitzero"`
-	// Today is set if the trial compares its times with those that the trace has measured.
+	// Today is set if the trial compares its latencies with those recorded in the trace.
 	Today bool `json:",omitzero"`
-	// Opposite names the [SensitivityCase] under which it runs, which may have changed its trace.
+	// Opposite names the [SensitivityCase] under which the point runs, which may have changed its trace.
 	Opposite string `json:",omitzero"`
 	// RangeCheck is set if a second run decides whether the load is too near the capacity for error ranges.
 	RangeCheck bool `json:"Margin,omitzero"`
-	// Longer is set if its traffic is a [Repetition], which stands for a load that never ends.
+	// Longer is set if its traffic is a [Repetition], which approximates a load that never ends.
 	Longer bool `json:",omitzero"`
-	// Inner is set if it skips the check of its rate against the capacity. See [Point.markInner].
+	// Inner is set if the trial skips the check of its rate against the capacity. See [Point.markInner].
 	Inner bool `json:",omitzero"`
 	// NoGaps is set if its summary needs no inter-token latencies.
 	NoGaps bool `json:",omitzero"`
@@ -112,7 +112,8 @@ func (tb *TrialBuilder) Point(cfg *config.Base) (*Point, error) {
 	return tb.Point(cfg)
 }
 
-// markInner makes a point an inner trial of a search. Without a rate that changes nothing, so its digest stays.
+// markInner makes an intermediate trial of a search skip the capacity check, unless it is a longer run. A point without
+// a rate has no such check, and is left alone so that its digest does not change.
 func (p *Point) markInner() { p.Inner = p.Plan.Arrival.Rate != nil && !p.Longer }
 
 // Check builds the point's simulation without running it. An error means that it cannot run on the trace.

@@ -17,9 +17,7 @@ func CheckSLO(s *study.Sweep) error {
 		return checkAnswers(s)
 	}
 
-	unmetRows := lists.Filter(s.Rows.Rows, func(r study.Row) bool {
-		return r.WhyNotMet(&s.Target) != ""
-	})
+	unmetRows := lists.Filter(s.Rows.Rows, func(r study.Row) bool { return r.WhyNotMet(&s.Target) != "" })
 	if len(unmetRows) == 0 {
 		return nil
 	}
@@ -38,7 +36,7 @@ func isSearch(rows []study.Row) bool {
 // checkAnswers returns an error for the first series of a search that has no highest load.
 func checkAnswers(s *study.Sweep) error {
 	const noAnswer = "the search found no load that meets the SLO"
-	for _, knee := range findKnees(&s.Rows) { // the sweep of a shard does not list them
+	for _, knee := range findKnees(&s.Rows) { // s.Knees is nil for a shard
 		switch {
 		case knee.Meets != nil:
 		case len(knee.Labels) == 0:

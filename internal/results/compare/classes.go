@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// classGroups takes the figures of each class from the summaries. A side that lacks a class has none.
+// classGroups reads each class's figures from the summaries. Their values are missing on a side that lacks the class.
 func (c *comparison) classGroups() (groups []Group) {
 	entriesByClass := map[string][2][]gjson.Result{}
 	for _, r := range c.allRuns {
@@ -29,10 +29,7 @@ func (c *comparison) classGroups() (groups []Group) {
 	for _, name := range slices.Sorted(maps.Keys(entriesByClass)) {
 		g := Group{Name: name}
 		for _, m := range c.groupMeasures() {
-			values := valuesOf(
-				classMean(entriesByClass[name][0], &m),
-				classMean(entriesByClass[name][1], &m),
-			)
+			values := valuesOf(classMean(entriesByClass[name][0], &m), classMean(entriesByClass[name][1], &m))
 			g.Figures = append(g.Figures, GroupFigure{m.Key, m.Label, m.Unit, values})
 		}
 		groups = append(groups, g)
@@ -40,7 +37,8 @@ func (c *comparison) classGroups() (groups []Group) {
 	return groups
 }
 
-// classMean averages a figure over the entries of a class in the runs of a side.
+// classMean averages a figure over a class's per_class entries, one for each run of a side. Latencies use the geometric
+// mean.
 func classMean(entries []gjson.Result, m *Measure) float64 {
 	var values []float64
 	for _, e := range entries {
@@ -56,7 +54,8 @@ func classMean(entries []gjson.Result, m *Measure) float64 {
 	return stats.GeometricMean(values)
 }
 
-// checkClasses applies a gate to each class of two simulations.
+// checkClasses records a regression for each class that exceeds the gate's limit. It applies no significance test, so
+// it is meant for simulations.
 func (c *comparison) checkClasses(g Gate) {
 	for _, class := range c.Classes {
 		for _, v := range class.Figures {

@@ -25,9 +25,9 @@ var Columns = runs.Columns{Texts: []string{"bucket", "class", "reason"}, Numbers
 type Failures string
 
 const (
-	FailuresAuto     Failures = "auto"     // as infinitely slow, and a side that loses more cannot win
-	FailuresInfinite Failures = "infinite" // the same, and [Figure].Infinite is set even if none is lost
-	FailuresIgnore   Failures = "ignore"   // not at all
+	FailuresAuto     Failures = "auto"     // they are infinitely slow, and a side that loses more cannot win
+	FailuresInfinite Failures = "infinite" // like auto, but [Figure].Infinite is set even if none is lost
+	FailuresIgnore   Failures = "ignore"   // they are left out
 )
 
 // Options configure a comparison. The zero value selects the defaults.
@@ -37,16 +37,17 @@ type Options struct {
 	Failures Failures
 	Gates    []Gate // their figures are primary too
 	By       Grouping
-	// Percentile is that of the latencies that get a verdict without Primary; default p90.
+	// Percentile, such as p99, chooses the latencies that get a verdict if Primary is empty. The default is p90.
 	Percentile string
-	// SameWorkload is set by a caller that has itself given both sides one workload.
+	// SameWorkload is set by a caller that ran both sides itself, with the same workload.
 	SameWorkload bool
 }
 
 // resampleSeed makes resampling repeatable: the same runs give the same result.
 const resampleSeed = 42
 
-// comparedRun is a run with its derived data.
+// comparedRun is a run with the data that the comparison derives from it. Here and in all arrays of two, side 0 is the
+// base side and side 1 the new side.
 type comparedRun struct {
 	*runs.Run
 	requestCoverage
@@ -77,7 +78,7 @@ type comparison struct {
 	overlap        workOverlap
 	lostAsInfinite bool             // lost requests count as infinitely slow
 	bootstrap      *stats.Bootstrap // nil unless the method Stretches gives intervals
-	pairsBySample  [][]int          // the pairs of each sample, as indexes of a side; nil unless the runs pair up
+	pairsBySample  [][]int          // indexes into each side's runs; nil unless the runs pair up
 }
 
 // Runs compares two sides. The runs must have been read with [Columns].
@@ -90,7 +91,7 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 	return &c.Result, nil
 }
 
-// newComparison does all of a comparison but its gates.
+// newComparison runs every step of a comparison except [checkGates].
 func newComparison(base, new []*runs.Run, options Options) (*comparison, error) {
 	c := &comparison{options: options, Result: Result{Schema: "reprise.compare", Version: 1, Level: stats.Level,
 		Show: cmp.Or(options.Show, 0.03), Warnings: []string{}, Regressions: []string{}}}
@@ -158,7 +159,8 @@ func newComparison(base, new []*runs.Run, options Options) (*comparison, error) 
 	return c, nil
 }
 
-// withoutInterrupted leaves out and names the interrupted repetitions of a side, unless it has no other runs.
+// withoutInterrupted drops a side's interrupted repetitions and adds their names to c.Interrupted. If no run would
+// remain, it keeps them all.
 func (c *comparison) withoutInterrupted(side []*runs.Run) (complete []*runs.Run) {
 	var names []string
 	for _, r := range side {
@@ -230,7 +232,7 @@ func describeSide(side, other []*runs.Run) Side {
 	return s
 }
 
-// setCounts sets the counts of a side to the sums over some runs.
+// setCounts sets the side's request and token counts to their sums over the given runs.
 func (s *Side) setCounts(list ...*runs.Run) {
 	sum := func(path string) (total Number) {
 		for _, r := range list {
@@ -252,7 +254,8 @@ func (c *comparison) forEachRun(work func(*comparedRun) error) error {
 
 func (r *comparedRun) hasFailures() bool { return r.Lost > r.numCutOff }
 
-// prepareRun pairs a run's requests with those of its reference and collects its workload facts.
+// prepareRun pairs a run's requests with those of its reference run, loads its tasks if a makespan is compared, and
+// collects its workload facts.
 func (c *comparison) prepareRun(r *comparedRun) (err error) {
 	r.referenceRows = runs.PairRequests(c.referenceRun(r).Run, r.Run)
 	for _, row := range r.referenceRows {
@@ -310,7 +313,8 @@ func (c *comparison) chooseFigures() {
 	c.Figures = append(c.Figures, others...)
 }
 
-// reuseMatters reports whether the cache hit ratio may explain a difference. A server's cache may be off, or warm.
+// reuseMatters reports whether the cache hit ratio may explain a difference. With live runs it always may, because a
+// real server's cache can be off, or warm.
 func (c *comparison) reuseMatters() bool {
 	const minChange = 0.02 // as a fraction of the input tokens
 	hits := c.summaryMeanBySide(cacheHitRatioPath)
@@ -327,18 +331,15 @@ func (c *comparison) measureApplies(m *Measure) bool {
 		return c.overlap.onlyTasks
 	case uncachedTokensKey:
 		return c.overlap.onlyTasks &&
-			!slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
-				return math.IsNaN(r.summaryValue(m))
-			})
+			!slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return math.IsNaN(r.summaryValue(m)) })
 	case gpuHoursKey, costKey:
-		return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
-			return !(r.summaryValue(m) > 0)
-		})
+		return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !(r.summaryValue(m) > 0) })
 	}
 	return (m.latency != Makespan || c.Unit == PerTask) && c.allSummariesHave(m.Key)
 }
 
-// allSummariesHave reports whether every benchmark's summary among the runs has a figure.
+// allSummariesHave reports whether the runs that are only a benchmark's summary all state the figure with the given
+// key. Summaries without a completed call are ignored.
 func (c *comparison) allSummariesHave(key string) bool {
 	measures := allMeasures()
 	m := &measures[slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key })]
@@ -357,14 +358,14 @@ func (o Options) explicitPrimary() []string {
 	return slices.Compact(keys)
 }
 
-// adaptsPrimary reports whether the default primary figures may follow the SLO and the kind of traffic. Those that
-// stand beside a gate on live runs may not, because their number decides how significant a regression must be.
+// adaptsPrimary reports whether the default primary figures may depend on the SLO and the kind of traffic. They may not
+// if live runs are gated, because the number of primary figures decides how significant a regression must be.
 func (c *comparison) adaptsPrimary() bool {
 	gatesLiveRuns := len(c.options.Gates) > 0 && c.Base.Live
 	return len(c.options.Primary) == 0 && !gatesLiveRuns
 }
 
-// tailPercentile names the statistic that stands for a latency's tail.
+// tailPercentile returns the percentile, such as p90, at which tail latencies are compared.
 func (c *comparison) tailPercentile() string {
 	if c.options.Percentile == "" || !c.adaptsPrimary() {
 		return "p90"
@@ -378,9 +379,7 @@ func (c *comparison) isTail(m *Measure) bool {
 
 // isBatchJob reports whether every run is a batch job that was served to its end.
 func (c *comparison) isBatchJob() bool {
-	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
-		return !r.IsBatchJob() || r.Lost > 0
-	})
+	return !slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return !r.IsBatchJob() || r.Lost > 0 })
 }
 
 func (c *comparison) defaultPrimary() []string {

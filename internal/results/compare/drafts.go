@@ -9,16 +9,15 @@ import (
 
 // acceptedDrafts returns the draft tokens that a replay's servers accepted, or nil if they are not known.
 func (r *comparedRun) acceptedDrafts() (d *draftreuse.Run) {
-	if json.Unmarshal([]byte(r.Live.Get("drafts").Raw), &d) != nil ||
-		d == nil ||
-		d.Outputs <= 0 {
+	if json.Unmarshal([]byte(r.Live.Get("drafts").Raw), &d) != nil || d == nil || d.Outputs <= 0 {
 		return nil
 	}
 	return d
 }
 
-// checkDraftReuse sets each side's fraction of accepted drafts, and withholds the verdicts if its server has learnt the
-// outputs. Runs of separate replays know nothing of each other, so each is also compared with the earliest.
+// checkDraftReuse sets each side's fraction of accepted draft tokens, and withholds the verdicts if a side's server has
+// learnt the outputs. Separate replays do not record each other's counts, so each run is also compared with the
+// earliest run of its side.
 func (c *comparison) checkDraftReuse() {
 	for i, side := range []*Side{&c.Base, &c.New} {
 		withDrafts := slices.DeleteFunc(slices.Clone(c.runsBySide[i]), func(r *comparedRun) bool {

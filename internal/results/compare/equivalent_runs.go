@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
 
-// Digest identifies the run's requests. It is that of its equivalent base run, if it has one.
+// Digest identifies the run's requests. A run with an equivalent base run takes that run's digest.
 func (r *comparedRun) Digest() string {
 	if r.equivalentBaseRun != nil {
 		return r.equivalentBaseRun.Digest()
@@ -14,8 +14,8 @@ func (r *comparedRun) Digest() string {
 	return r.Run.Digest()
 }
 
-// findEquivalentRuns matches each new run whose trace no base run has to a base run with the same requests. What else
-// their traces say, such as priorities, is then the change under test.
+// findEquivalentRuns looks for a base run with the same requests for each new run whose trace no base run has. Any
+// other difference between the two traces, such as priorities, is then the change under test.
 func (c *comparison) findEquivalentRuns() {
 	for _, r := range c.runsBySide[1] {
 		if slices.ContainsFunc(c.runsBySide[0], func(base *comparedRun) bool { return base.Digest() == r.Digest() }) {
@@ -40,26 +40,25 @@ func (r *comparedRun) hasShapeOf(base *comparedRun) bool {
 		!base.IsLog()
 }
 
-// hasContentOf reports whether two traces differ in nothing that a run reads but their priorities.
+// hasContentOf reports whether two traces are equal in everything that a run reads, except perhaps for priorities.
 func (r *comparedRun) hasContentOf(base *comparedRun) bool {
 	return r.hasShapeOf(base) && r.traceInfo().Content == base.traceInfo().Content
 }
 
-// differsOnlyInPriorities reports whether the run did the work of its equivalent base run. A priority is a setting.
+// differsOnlyInPriorities reports whether the run's trace matches that of its equivalent base run except for
+// priorities. Both runs then did the same work, because priorities count as settings.
 func (r *comparedRun) differsOnlyInPriorities() bool {
 	return r.equivalentBaseRun != nil && r.hasContentOf(r.equivalentBaseRun)
 }
 
-// hasRequestsOf reports whether two runs were given the same requests. Simulations can also show that by their
-// ids, lengths and arrivals. In a closed loop of single calls, the arrivals are a result and may differ.
+// hasRequestsOf reports whether two runs were given the same requests: either their traces have the same shape, or both
+// are simulations with equal request ids, lengths and arrivals. In a closed loop of single calls, the arrivals depend
+// on the system's speed and may differ.
 func (r *comparedRun) hasRequestsOf(base *comparedRun) bool {
 	if r.hasShapeOf(base) {
 		return true
 	}
-	if r.IsLive() ||
-		base.IsLive() ||
-		r.Requests.Len == 0 ||
-		r.Requests.Len != base.Requests.Len {
+	if r.IsLive() || base.IsLive() || r.Requests.Len == 0 || r.Requests.Len != base.Requests.Len {
 		return false
 	}
 

@@ -14,7 +14,8 @@ import (
 
 var sideNames = [2]string{"base", "new"}
 
-// FindingsOf joins the findings of a side's runs. A code that several runs have is listed for the first.
+// FindingsOf merges the findings of a side's runs. If several runs have a finding with the same code and weight, the
+// first run's is listed.
 func FindingsOf(side []*runs.Run) (findings metrics.Findings) {
 	if len(side) == 1 {
 		return side[0].Findings()
@@ -54,8 +55,8 @@ func (c *comparison) collectFindings() {
 	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
-	c.Findings.Join(study.WarnOfMixedCalibrations(append(c.runsBySide[0][0].Deployments(),
-		c.runsBySide[1][0].Deployments()...))...)
+	c.Findings.Join(study.WarnOfMixedCalibrations(
+		append(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments()...))...)
 	if c.changesSection("sla.") {
 		c.Findings.Add("targets_differ",
 			"The sides have different SLOs, so attainment and goodput are not comparable; give both the same --slo.")
@@ -80,7 +81,7 @@ func (c *comparison) collectFindings() {
 	}
 }
 
-// changesSection reports whether a key of a section differs.
+// changesSection reports whether a changed setting starts with a prefix such as "sla.".
 func (c *comparison) changesSection(prefix string) bool {
 	return slices.ContainsFunc(c.Changed, func(d Difference) bool { return strings.HasPrefix(d.What, prefix) })
 }
@@ -107,8 +108,8 @@ func (c *comparison) warnOfLessWork() {
 	}
 }
 
-// warnOfPauses names a side whose streams froze in every run while those of the other never did, unless some
-// verdict is against it anyway. Such pauses are too few to move a percentile of the gaps.
+// warnOfPauses warns if some stream froze in every run of one side, but in no run of the other, unless a verdict is
+// already against that side. Such pauses are too rare to move a percentile of ITL.
 func (c *comparison) warnOfPauses() {
 	const minPauseMs, factor = 1000, 5
 	var maxITLMs [2][]float64 // by side and run
@@ -130,7 +131,7 @@ func (c *comparison) warnOfPauses() {
 	}
 }
 
-// cacheSalt says which calls shared cached prefixes. In a simulation all calls of the run do.
+// cacheSalt returns the scope within which calls shared cached prefixes, such as "run" or "task".
 func (r *comparedRun) cacheSalt() string {
 	if !r.IsLive() {
 		return "run"
@@ -138,12 +139,13 @@ func (r *comparedRun) cacheSalt() string {
 	return r.Setting("cache_salt").Str
 }
 
-// ignoredRecordedSalts reports whether a replay gave all calls one salt, as up to version 0.10.0, which stored no workload.
+// ignoredRecordedSalts reports whether a replay gave all calls one cache salt, ignoring the trace's salts. Versions up
+// to 0.10.0 did so, and are recognized by not storing the workload.
 func (r *comparedRun) ignoredRecordedSalts() bool {
 	return r.Info.Live != nil && r.Info.Live.Workload == nil && r.cacheSalt() == "run"
 }
 
-// warnOfSalt names sides of which only one kept tasks from sharing prefixes.
+// warnOfSalt warns if cache salts kept tasks or tenants from sharing prefixes on one side only.
 func (c *comparison) warnOfSalt() {
 	for side, list := range c.runsBySide {
 		r, other := list[0], c.runsBySide[1-side][0]
@@ -169,9 +171,9 @@ func (c *comparison) warnOfSalt() {
 	}
 }
 
-// warnOfOneTrace narrows the intervals of one run a side if a policy program is being compared. Such a program may
-// settle early into a state that it keeps, such as leaving an instance cold. All tenths of the run then agree, although
-// another trace would lead to another state.
+// warnOfOneTrace warns that verdicts from a single trace may not generalize if the sides differ in their policy
+// program. Such a program may settle early into a lasting state, such as leaving an instance cold. All tenths of the
+// run then agree, although another trace would lead to another state.
 func (c *comparison) warnOfOneTrace() {
 	basePolicy := c.runsBySide[0][0].Info.Policy
 	newPolicy := c.runsBySide[1][0].Info.Policy
@@ -204,10 +206,7 @@ func (c *comparison) warnOfBimodalRuns(side int) {
 			sorted := stats.Sorted(f.runValues[side])
 			c.Findings.Add("two_groups",
 				"The %s runs fall into two groups of %d and %d whose %s is %s apart; find what changed between the runs.",
-				sideNames[side],
-				numLower,
-				len(sorted)-numLower,
-				f.Label,
+				sideNames[side], numLower, len(sorted)-numLower, f.Label,
 				human.Percent(stats.Mean(sorted[numLower:])/stats.Mean(sorted[:numLower])-1))
 			return
 		}

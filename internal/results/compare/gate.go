@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Gate is a regression check. It fails if the figure is worse by more than Limit, and whenever the
-// new side did less work. Simulations have no noise, and tokens are counts, so their exact
-// change counts. Any other change of live runs must also be significant.
+// Gate is a regression check. It fails if the figure is worse by more than Limit, or if the new side did less work that
+// the options do not ignore. Simulations and token counts have no noise, so exceeding the limit is enough. For other
+// figures of live runs, the change must also be significant.
 type Gate struct {
 	Key   string
 	Limit float64 // relative
@@ -53,7 +53,7 @@ func (o Options) RunsForGates() (n int) {
 	return n
 }
 
-// CheckLive returns an error if live runs cannot have the gate's figure.
+// CheckLive returns an error if a replay cannot measure the gate's figure.
 func (g Gate) CheckLive(hasSLO bool) error {
 	switch {
 	case g.Key == gpuHoursKey, g.Key == costKey:
@@ -65,11 +65,13 @@ func (g Gate) CheckLive(hasSLO bool) error {
 	return nil
 }
 
-// minLoads is the number of loads at all of which an unchanged system is worse by chance once in 32 times.
+// minLoads is the number of loads from which a gate fails without a significance test if every load exceeds its limit.
+// An unchanged system is worse at all five loads by chance once in 32 times.
 const minLoads = 5
 
-// checkGates lists the gates that fail, and those that could never fail, for the loads of two systems. If a load has
-// too few repeats for a verdict, the runs at the other loads count as its repeats.
+// checkGates records the failed gates in Regressions, and the gates that the runs cannot decide in Unchecked. It takes
+// one comparison of the two systems for each load. If a load has too few repeats for a verdict, the runs at the other
+// loads count as its repeats.
 func checkGates(loads ...*comparison) {
 	options := loads[0].options
 	var numBaseRuns, numNewRuns int
@@ -104,15 +106,16 @@ func checkGates(loads ...*comparison) {
 	}
 }
 
-// crossLoadEvidence is what all loads together say about a gate.
+// crossLoadEvidence says whether several loads together have enough runs for a verdict, and whether there are at least
+// minLoads loads that all exceed a gate's limit.
 type crossLoadEvidence struct{ enoughRuns, allExceed bool }
 
 func (c *comparison) figureByKey(key string) *Figure {
 	return &c.Figures[slices.IndexFunc(c.Figures, func(f Figure) bool { return f.Key == key })]
 }
 
-// isExactCount reports whether a gate takes the figure as it is, without repeats: token counts, and the
-// cached tokens of one recording on each side.
+// isExactCount reports whether a figure is free of noise, so that a gate needs no repeats. That is true of token
+// counts, and of the cache figures if each side is a single live run of a recording.
 func (c *comparison) isExactCount(f *Figure) bool {
 	twoRecordings := len(c.allRuns) == 2 &&
 		c.allRuns[0].traceInfo().Recording &&
@@ -160,9 +163,7 @@ func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
 		recorded.New = recordedHitRatio(c.runsBySide[1])
 		if g.exceededBy(&recorded) {
 			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is lower on the recorded server: %s → %s, limit %s",
-				g.Key,
-				human.Percent(float64(recorded.Base)),
-				human.Percent(float64(recorded.New)),
+				g.Key, human.Percent(float64(recorded.Base)), human.Percent(float64(recorded.New)),
 				human.Percent(g.Limit)))
 		}
 	}
@@ -178,7 +179,8 @@ func recordedHitRatio(side []*comparedRun) Number {
 	return Number(sum / float64(len(side)))
 }
 
-// gateBasis says why a gate can fail although the runs allow no verdict. It is "" if they allow one.
+// gateBasis returns a remark for the message of a failed gate if the runs allow no verdict, or if the base side did
+// less work. Otherwise it returns "".
 func (c *comparison) gateBasis() string {
 	switch {
 	case c.NoVerdict != "":

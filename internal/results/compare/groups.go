@@ -23,8 +23,7 @@ type Grouping struct {
 // ParseGrouping reads bucket, prompt-length, or prompt-length=4096,32768.
 func ParseGrouping(text string) (g Grouping, err error) {
 	name, limits, hasLimits := strings.Cut(strings.ToLower(strings.TrimSpace(text)), "=")
-	g.ByBucket, g.ByLength =
-		name == "bucket" && !hasLimits,
+	g.ByBucket, g.ByLength = name == "bucket" && !hasLimits,
 		slices.Contains([]string{"prompt-length", "prompt_length", "length"}, name)
 	if !g.ByBucket && !g.ByLength {
 		return g, usererr.Unknown("", "grouping", text, []string{"bucket", "prompt-length"}).
@@ -66,8 +65,9 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 	if !by.ByBucket && !by.ByLength {
 		return nil, nil
 	}
-	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return !r.Requests.Has("input_tokens") }); i >= 0 &&
-		c.allRuns[i].IsSummary() {
+	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool {
+		return !r.Requests.Has("input_tokens")
+	}); i >= 0 && c.allRuns[i].IsSummary() {
 		return nil, usererr.New("%s lacks the start of each request, so its requests cannot be grouped",
 			c.allRuns[i].Name).
 			Remedy("Use a detailed result of the benchmark, or remove --by.")
@@ -110,18 +110,13 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 		}
 		for k, v := range values {
 			groups[k].Figures = append(groups[k].Figures, GroupFigure{
-				m.Key,
-				m.Label,
-				m.Unit,
-				valuesOf(mean(v[0]), mean(v[1])),
+				m.Key, m.Label, m.Unit, valuesOf(mean(v[0]), mean(v[1])),
 			})
 		}
 	}
 
 	// The first figure of a group is its number of requests.
-	return slices.DeleteFunc(groups, func(g Group) bool {
-		return g.Figures[0].Base+g.Figures[0].New == 0
-	}), nil
+	return slices.DeleteFunc(groups, func(g Group) bool { return g.Figures[0].Base+g.Figures[0].New == 0 }), nil
 }
 
 // Keys of the counts of a group.
@@ -188,8 +183,8 @@ func (c *comparison) rowsEvaluator(r *comparedRun, m Measure) func(rows []int) f
 	}
 }
 
-// lengthGroups divides by prompt length: at the given limits, at those of the first run with buckets,
-// or at powers of four.
+// lengthGroups groups requests by prompt length. It uses the user's limits, or else the bucket limits of the first run
+// that has any, or else powers of four. groupOf returns an index into names for each row of a run.
 func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) []int) {
 	limits := c.options.By.Limits
 	for i := 0; limits == nil && i < len(c.allRuns); i++ {
@@ -206,8 +201,7 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) 
 
 	from := 0.0
 	for _, limit := range limits {
-		names, from = append(names, fmt.Sprintf("%s to %s tokens",
-			human.Count(from), human.Count(limit))), limit+1
+		names, from = append(names, fmt.Sprintf("%s to %s tokens", human.Count(from), human.Count(limit))), limit+1
 	}
 	return append(names, fmt.Sprintf("from %s tokens", human.Count(from))), func(r *comparedRun) []int {
 		groups := make([]int, r.Requests.Len)
@@ -218,8 +212,9 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*comparedRun) 
 	}
 }
 
-// bucketGroups gives each request the bucket that it had in the first run with buckets, so that a
-// group holds the same requests on both sides. If the runs pair up, each pair uses the buckets of its run on that side.
+// bucketGroups gives each request the bucket that it had in the first run with several buckets, so that a group holds
+// the same requests on both sides. If the runs pair up, that first run only selects a side, and each pair takes the
+// buckets from its own run on that side.
 func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) []int, err error) {
 	i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool {
 		return r.Summary.Get(summarykey.NumBuckets).Int() > 1
@@ -245,8 +240,8 @@ func (c *comparison) bucketGroups() (names []string, groupOf func(*comparedRun) 
 
 	groupByBucket := map[string]int{}
 	for k, name := range bucketRun.Summary.Get(summarykey.BucketNames).Array() {
-		groupByBucket[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s",
-			name.Str, sideNames[bucketRun.side]))
+		groupByBucket[name.Str], names = k,
+			append(names, fmt.Sprintf("bucket %s of %s", name.Str, sideNames[bucketRun.side]))
 	}
 
 	// One more group collects the requests that have no counterpart or no bucket in the run with buckets.

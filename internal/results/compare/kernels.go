@@ -13,22 +13,23 @@ import (
 )
 
 // minKernelChange is the smallest predicted change that gets a verdict if two simulations differ in hardware or
-// kernels. The direction of a change is checked against published runs only above it (docs/accuracy.md).
+// kernels. Only for larger changes has the predicted direction been checked against published runs (docs/accuracy.md).
 const minKernelChange = 0.1
 
-// kernelFactor is the error of a predicted ratio of throughputs in eight of ten published pairs. linkFactor takes its
-// place, and is also the minimum factor for a verdict, if the ratio depends on an assumed PCIe link.
+// kernelFactor bounds the error of a predicted throughput ratio in eight of ten published pairs of runs. If the ratio
+// depends on an assumed PCIe link, linkFactor is the bound instead, and also the smallest ratio that gets a verdict.
 const kernelFactor, linkFactor = 1.25, 1.5
 
-// kernelKeys choose speculation, CUDA graphs and kernels.
+// kernelKeys are the configuration keys that choose speculation, CUDA graphs and kernels.
 var kernelKeys = []string{
 	tunable.Drafts + ".method", tunable.Drafts + ".num_speculative_tokens", "latency.engine",
 	"latency.max_cudagraph_capture_size", "latency.max_prefill_cudagraph_size",
 	"latency.moe_backend", "latency.linear_backend", "latency.all2all_backend",
 }
 
-// poolTraits are compared as resolved, because a GPU has several names, and a checkpoint brings its own formats.
-// Runs of earlier versions state some only by their key.
+// poolTraits maps a configuration key to its resolved value in a pool. Resolved values are compared because a GPU has
+// several names, and a checkpoint brings its own formats. Runs of earlier versions lack some resolved values, so the
+// configured ones are compared instead.
 var poolTraits = map[string]func(*metrics.Deployment) string{
 	tunable.GPU:            func(d *metrics.Deployment) string { return d.GPU },
 	tunable.Weights:        func(d *metrics.Deployment) string { return d.Weights },
@@ -37,7 +38,8 @@ var poolTraits = map[string]func(*metrics.Deployment) string{
 	tunable.TensorParallel: func(d *metrics.Deployment) string { return d.Layout },
 }
 
-// noteKernelChanges notes whether simulations differ in hardware or kernels. No interval covers the error of those.
+// noteKernelChanges records whether simulations differ in hardware, kernels or model, and extends the result's
+// assumptions if so. No confidence interval covers the latency model's error on such a change.
 func (c *comparison) noteKernelChanges() {
 	if c.Method != Paired && c.Method != Stretches {
 		return
@@ -72,10 +74,7 @@ func reducesOverAssumedLink(d metrics.Deployment) bool {
 }
 
 func (c *comparison) allPools() []metrics.Deployment {
-	return slices.Concat(
-		c.runsBySide[0][0].Deployments(),
-		c.runsBySide[1][0].Deployments(),
-	)
+	return slices.Concat(c.runsBySide[0][0].Deployments(), c.runsBySide[1][0].Deployments())
 }
 
 // commonRules returns the rule set that all pools of both sides have, or "".
@@ -93,8 +92,8 @@ func (c *comparison) changesKey(key string) bool {
 	})
 }
 
-// changesPools reports whether the sides differ in one of the [poolTraits]. Pools that are alike may be divided
-// or joined.
+// changesPools reports whether the sides differ in the entry of [poolTraits] with the given key. Splitting or merging
+// pools that share the trait is no change.
 func (c *comparison) changesPools(key string) bool {
 	baseTraits := traitsOf(c.runsBySide[0][0].Deployments(), poolTraits[key])
 	newTraits := traitsOf(c.runsBySide[1][0].Deployments(), poolTraits[key])
@@ -104,7 +103,7 @@ func (c *comparison) changesPools(key string) bool {
 	return !slices.Equal(baseTraits, newTraits)
 }
 
-// traitsOf lists a trait of the pools in their order, without direct repeats.
+// traitsOf lists a trait of the pools in their order, without consecutive duplicates.
 func traitsOf(pools []metrics.Deployment, trait func(*metrics.Deployment) string) (values []string) {
 	for i := range pools {
 		values = append(values, trait(&pools[i]))
@@ -112,7 +111,8 @@ func traitsOf(pools []metrics.Deployment, trait func(*metrics.Deployment) string
 	return slices.Compact(values)
 }
 
-// WithinModelError reports whether a figure changes by less than the latency model can tell for these sides.
+// WithinModelError reports whether the sides differ in hardware or kernels, and a figure changes by less than the
+// latency model's error. Token counts and the cache hit ratio are exempt.
 func (r *Result) WithinModelError(f *Figure) bool {
 	isCount := f.isTokens() || f.Key == cacheHitRatioKey
 	isSmall := math.Abs(float64(f.Ratio)-1) < minKernelChange
@@ -122,8 +122,8 @@ func (r *Result) WithinModelError(f *Figure) bool {
 	return r.otherKernels && !isCount && isSmall
 }
 
-// withholdForModelError takes back the verdict on a change within the latency model's error. No further run would give
-// one.
+// withholdForModelError withdraws the verdict on a change within the latency model's error, which more runs cannot
+// reduce.
 func (c *comparison) withholdForModelError(f *Figure) {
 	if f.Verdict != Withheld && c.WithinModelError(f) {
 		f.Verdict = Withheld

@@ -49,7 +49,8 @@ var PartNames = [partCount]PartName{
 	{"rest", "rest", "forward passes without the request and gaps between them; live: network and client"},
 }
 
-// PartNamesOf is [PartNames] with the time before the scheduler named for what it is in these runs.
+// PartNamesOf returns [PartNames] with a label for the routing part that fits these runs: tokenization, dispatch, or
+// routing and tokenization.
 func PartNamesOf(runList ...*runs.Run) [partCount]PartName {
 	hasRouter := func(r *runs.Run) bool {
 		pools := r.Deployments()
@@ -112,7 +113,7 @@ func DetailOf(runList ...*runs.Run) Detail {
 	return detail
 }
 
-// hasAllValues reports whether columns have a value for every completed request.
+// hasAllValues reports whether the columns have a value for every completed request that has an E2E.
 func hasAllValues(r *runs.Run, columns ...string) bool {
 	e2e := r.Requests.Numbers(E2E.Column)
 	for _, name := range columns {
@@ -131,8 +132,8 @@ type PartMeans [partCount]float64
 // Total returns the mean E2E.
 func (m PartMeans) Total() float64 { return lists.Sum(m[:]) }
 
-// queuedLoadsNs sums the loads before the first admission, in ns. Later ones belong to the
-// recomputation. For a run without reload_wait_ms, it counts what fits into each request's queue time.
+// queuedLoadsNs sums the time that the given rows waited in the queue for KV loads before their first admission. Later
+// loads count as recomputation. Each wait is capped at the request's queue time, since a run may lack reload_wait_ms.
 func queuedLoadsNs(r *runs.Run, rows []int32) (ns int64) {
 	if !r.Requests.Has("load_wait_ms") {
 		return 0
@@ -219,7 +220,8 @@ func SplitLatency(r *runs.Run, detail Detail, rows []int32) (means PartMeans) {
 	return means
 }
 
-// Slowest lists, for each fraction, the rows of that fraction of the measured requests with the longest E2E.
+// Slowest returns one list of rows for each fraction. For 0.1, the list holds the tenth of the measured requests with
+// the longest E2E.
 func Slowest(r *runs.Run, fractions ...float64) (rows [][]int32) {
 	e2e := r.OfMeasured(E2E.Column)
 	sorted := stats.Sorted(e2e)
@@ -292,19 +294,15 @@ func (c *comparison) breakdown() *Breakdown {
 	}}
 	for k, name := range PartNamesOf(runList...) {
 		b.Parts = append(b.Parts, Part{
-			PartNames[k],
-			name.Label,
-			common[0][k],
-			common[1][k],
-			slowest[0][k],
-			slowest[1][k],
+			PartNames[k], name.Label, common[0][k], common[1][k], slowest[0][k], slowest[1][k],
 		})
 	}
 	return b
 }
 
-// commonRows lists for each run the requests that all runs with its reference completed and measured. Unpaired
-// runs of different traces have none in common, so each contributes all its completed requests.
+// commonRows lists, for each run, the rows of the requests that completed inside the window in all runs with the same
+// reference run. Unpaired runs of different traces have no requests in common, so each run then contributes all of its
+// own such requests.
 func (c *comparison) commonRows() [][]int32 {
 	rows := make([][]int32, len(c.allRuns))
 	completionCounts := map[*comparedRun][]int{} // by reference run and row: how many runs completed the request

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// describeLogs says what changed between logs. They record no settings, but they show their traffic and
-// their servers. Nobody can replay them side by side, so they get other advice than replays do.
+// describeLogs adds the differences in traffic and servers to c.Changed if both sides are logs, which record no
+// settings. It also replaces the reason for no verdict, because the advice to replay both sides does not apply to logs.
 func (c *comparison) describeLogs() {
 	if !c.Base.Log || !c.New.Log {
 		return
@@ -30,8 +30,9 @@ func (c *comparison) describeLogs() {
 	}
 }
 
-// mixesLoads reports whether the rates of some logs lie further apart than those of one service on several days, as
-// in a benchmark of rising concurrency. Summaries come from benchmarks, whose repeats lie much closer.
+// mixesLoads reports whether logs without a stated load differ in request rate by more than one service varies from day
+// to day, as the steps of a concurrency sweep do. The limit is tighter for summaries, which come from benchmarks whose
+// repeats vary much less.
 func mixesLoads(logs []*comparedRun) bool {
 	if logs[0].logReportsLoad() {
 		return false
@@ -52,8 +53,8 @@ func mixesLoads(logs []*comparedRun) bool {
 	return maxRate > maxRatio*minRate
 }
 
-// warnOfWarmCache names a side of logs whose prompts took far less time than its decoding suggests, if the logs
-// cannot show cache hits. It looks at the quickest tenth of the requests, which hardly queued.
+// warnOfWarmCache warns if one side's TTFT is far lower than its TPOT suggests, and the sides are logs that do not all
+// report cache hits. It looks at the quickest tenth of the requests, which hardly queued.
 func (c *comparison) warnOfWarmCache() {
 	const quickest, suspectRatio = 0.1, 0.5
 	hits := c.summaryMeanBySide(cacheHitRatioPath)
@@ -93,11 +94,8 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 	prompts := stats.Sorted(r.Requests.Numbers("input_tokens"))
 	add("median prompt tokens", stats.Quantile(prompts, 0.5), human.Count)
 	add("p99 prompt tokens", stats.Quantile(prompts, 0.99), human.Count)
-	add(
-		"mean output tokens",
-		r.Figure(summarykey.TotalOutputTokens)/r.Figure(summarykey.AccountingCompleted),
-		human.Count,
-	)
+	add("mean output tokens",
+		r.Figure(summarykey.TotalOutputTokens)/r.Figure(summarykey.AccountingCompleted), human.Count)
 	add("cached share", r.Figure(summarykey.CacheHitRatio), FormatShare)
 
 	servers := "one, or not named"
@@ -108,8 +106,7 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 	classes := []string{}
 	for _, class := range r.Summary.Get(summarykey.PerClass).Array() {
 		percent := 100 * class.Get("requests").Float() / r.Figure(summarykey.AccountingOffered)
-		classes = append(classes,
-			metrics.ClassName(class.Get("name").Str)+" "+human.Count(percent)+" %")
+		classes = append(classes, metrics.ClassName(class.Get("name").Str)+" "+human.Count(percent)+" %")
 	}
 	if len(classes) == 0 {
 		classes = append(classes, "none")
@@ -119,7 +116,7 @@ func (r *comparedRun) trafficFacts() (facts []runFact) {
 
 // FormatShare formats a fraction in a comparison as a percentage.
 func FormatShare(v float64) string {
-	if v >= 0.1 { // as the attainment of a first screen is rounded
+	if v >= 0.1 { // round as the attainment at the top of a report is rounded
 		v = human.AttainmentPercent(v) / 100
 	}
 	return human.Percent(v)

@@ -16,7 +16,10 @@ type requestCoverage struct {
 	metrics.Measurement
 	servedByRow, lostByRow []bool // served: completed inside the window; lost: was due but did not complete
 	numLostWithoutRow      int
-	numCutOff              int64 // the calls among Lost that lostByRow and numLostWithoutRow leave out; see [comparison.excuseTimeLimit]
+
+	// numCutOff counts the calls among Lost that [comparison.excuseTimeLimit] has removed from lostByRow and
+	// numLostWithoutRow.
+	numCutOff int64
 }
 
 func (r *comparedRun) computeCoverage() {
@@ -70,8 +73,8 @@ func (r *comparedRun) latencies(l *Latency, ifLost float64) []float64 {
 	return values
 }
 
-// makespans returns the makespan of each task, and ifLost for one that lost a call. A task that the
-// planned end of the run cut off has none, unless an SLO counts it as a miss.
+// makespans returns the makespan of each task, and ifLost for a task that lost a call. A task that the run's planned
+// end cut off gets NaN, unless an SLO counts it as a miss.
 func (r *comparedRun) makespans(ifLost float64) []float64 {
 	taskIDs, lostTasks := r.Requests.Texts("task_id"), map[string]bool{}
 	for i := range r.lostByRow {
@@ -97,11 +100,10 @@ func (r *comparedRun) makespans(ifLost float64) []float64 {
 // shortfall is the part of some work that was not done.
 type shortfall struct{ missed, due float64 }
 
-// exceeds requires a larger amount and a larger fraction, since a faster system is given more work in a
-// fixed time.
+// exceeds reports whether s is larger than other both as an amount and as a fraction of the work due. The amount alone
+// would mislead, since a faster system is given more work in a fixed time.
 func (s shortfall) exceeds(other shortfall) bool {
-	return s.missed > other.missed*(1+roundingTolerance) &&
-		!(s.missed/s.due <= other.missed/other.due)
+	return s.missed > other.missed*(1+roundingTolerance) && !(s.missed/s.due <= other.missed/other.due)
 }
 
 // sideShortfalls is the work that a side left undone, as a mean over its runs.
@@ -128,7 +130,8 @@ func shortfallsOf(side []*comparedRun) (s sideShortfalls) {
 	return s
 }
 
-// addTokenShortfall counts the tokens of lost calls, and those that completed calls still owe.
+// addTokenShortfall adds the run's due and missed tokens to s. A lost call misses all its tokens, and a completed call
+// misses the requested output that it did not produce.
 func (r *comparedRun) addTokenShortfall(s *shortfall) {
 	input := r.Requests.Numbers("input_tokens")
 	output := r.Requests.Numbers("output_tokens")
@@ -158,9 +161,7 @@ func (c *comparison) noteLessWork() {
 		switch {
 		case this.calls.exceeds(other.calls):
 			side.LessWork = fmt.Sprintf("lost or cut short %s of %s calls, against %s",
-				human.Short(this.calls.missed),
-				human.Short(this.calls.due),
-				human.Short(other.calls.missed))
+				human.Short(this.calls.missed), human.Short(this.calls.due), human.Short(other.calls.missed))
 		case this.tokens.exceeds(other.tokens):
 			side.LessWork = fmt.Sprintf("left %s tokens unserved, against %s",
 				human.Short(this.tokens.missed), human.Short(other.tokens.missed))
@@ -175,12 +176,13 @@ func (c *comparison) noteLessWork() {
 	c.New.LessWork = cmp.Or(c.overlap.fewerTasks, c.New.LessWork, c.overlap.fewerCalls)
 }
 
-// cannotWin reports whether a side may not win. Missing tasks are no failed requests, so no option ignores them.
+// cannotWin reports whether a side did less work, so that no verdict may favour it. [FailuresIgnore] lifts this rule,
+// except for missing tasks, which are not failed requests.
 func (c *comparison) cannotWin(s *Side) bool {
 	return s.LessWork != "" && (c.options.Failures != FailuresIgnore || s.LessWork == c.overlap.fewerTasks)
 }
 
-// withholdForLessWork takes back a verdict in favour of a side that did less work.
+// withholdForLessWork withdraws a verdict that favours a side that did less work.
 func (c *comparison) withholdForLessWork(e *Estimate) {
 	switch {
 	case e.Verdict.Better() && c.cannotWin(&c.New):

@@ -22,7 +22,7 @@ type Measure struct {
 	subject  string   // the label without its statistic; "" if it has none
 	latency  *Latency // nil for a rate or a fraction
 	quantile float64  // 0 for a mean
-	perUnit  bool     // it is an amount for each request or task
+	perUnit  bool     // the figure is an amount per request or per task
 }
 
 // Latency is a distribution of times.
@@ -87,20 +87,16 @@ const (
 	outputTokensKey      = "output_tokens"
 	modelTimeKey         = "model_time"
 
-	// A later admission also finds the blocks that a request computed before it was preempted.
+	// This ratio counts hits at the first admission only. A later admission would also hit the blocks that the request
+	// itself computed before it was preempted.
 	cacheHitRatioPath = summarykey.CacheHitRatio
 )
 
-// Rates are the figures where higher is better.
+// Rates are the throughputs and the cache hit ratio, for all of which higher is better.
 var Rates = []Measure{
-	{
-		Key:        outputThroughputKey,
-		Label:      "output throughput",
-		Unit:       "tok/s",
-		Summary:    summarykey.OutputThroughput,
+	{Key: outputThroughputKey, Label: "output throughput", Unit: "tok/s", Summary: summarykey.OutputThroughput,
 		Common:     true,
-		Definition: "output tokens of completed requests ÷ time to the last completion; in a window, those produced in it ÷ its length",
-	},
+		Definition: "output tokens of completed requests ÷ time to the last completion; in a window, those produced in it ÷ its length"},
 	{Key: requestThroughputKey, Label: "request throughput", Unit: "req/s", Summary: summarykey.RequestThroughput,
 		Definition: "completed requests ÷ time to the last completion"},
 	{Key: goodputKey, Label: "goodput", Unit: "req/s", Summary: summarykey.Goodput,
@@ -113,32 +109,15 @@ var Rates = []Measure{
 var outcomeMeasures = []Measure{
 	{Key: attainmentKey, Label: "SLO attainment", Unit: "share", Summary: summarykey.Attainment, Common: true,
 		Definition: "requests that meet the SLO ÷ requests that were due, lost ones included"},
-	{
-		Key:        durationKey,
-		Label:      "job time",
-		Unit:       "ms",
-		Summary:    summarykey.DurationMs,
-		Common:     true,
-		Definition: "from the start of a batch job to the end of its last request",
-	},
-	{
-		Key:        gpuHoursKey,
-		Label:      "GPU-hours",
-		Summary:    summarykey.GPUHours,
-		Common:     true,
-		Definition: "instances × GPUs of each × hours, over the whole run",
-	},
-	{
-		Key:        costKey,
-		Label:      "cost",
-		Unit:       "US$",
-		Summary:    summarykey.ScalingUSD,
-		Common:     true,
-		Definition: "GPU-hours × the configured price: that of the run until its queues have drained, not that of an hour",
-	},
+	{Key: durationKey, Label: "job time", Unit: "ms", Summary: summarykey.DurationMs, Common: true,
+		Definition: "from the start of a batch job to the end of its last request"},
+	{Key: gpuHoursKey, Label: "GPU-hours", Summary: summarykey.GPUHours, Common: true,
+		Definition: "instances × GPUs of each × hours, over the whole run"},
+	{Key: costKey, Label: "cost", Unit: "US$", Summary: summarykey.ScalingUSD, Common: true,
+		Definition: "GPU-hours × the configured price: that of the run until its queues have drained, not that of an hour"},
 }
 
-// perUnitMeasures are the figures of what a request or a task uses.
+// perUnitMeasures are the tokens and the model time per request or per task.
 var perUnitMeasures = []Measure{
 	{
 		Key:        inputTokensKey,
@@ -189,7 +168,6 @@ func (m *Measure) dependsOnCache() bool {
 
 func (m *Measure) higherIsBetter() bool { return m.Unit != "ms" && !m.isCost() }
 
-// allMeasures lists all figures.
 func allMeasures() (measures []Measure) {
 	statistics := []struct {
 		name, summary string
@@ -230,8 +208,9 @@ func FigureKey(name string) (string, error) {
 	}
 
 	measures := allMeasures()
-	if i := slices.IndexFunc(measures, func(m Measure) bool { return m.Key == key || m.Summary == name }); i >= 0 &&
-		name != "" {
+	if i := slices.IndexFunc(measures, func(m Measure) bool {
+		return m.Key == key || m.Summary == name
+	}); i >= 0 && name != "" {
 		return measures[i].Key, nil
 	}
 

@@ -16,7 +16,7 @@ const (
 	minRequests       = 200 // for intervals of the method Stretches
 	minSegments       = 8   // tenths of the run in which requests must arrive
 	minTasks          = 50  // for intervals of makespans
-	minPairedFraction = 0.9 // of the requests that simulated runs must have in common
+	minPairedFraction = 0.9 // fraction of their requests that simulated runs must have in common
 	minRepeats        = 4   // live runs per side for a verdict
 )
 
@@ -59,8 +59,8 @@ func (c *comparison) chooseMethod(obstacle string) {
 	}
 }
 
-// mixesCorrectionTerms reports whether the sides have one correction, and only one of them has its terms. Reprise 0.9
-// gave those to the measured setup alone.
+// mixesCorrectionTerms reports whether pools have the same fitted correction, but only some of them have its
+// CorrectionTerms. Reprise 0.9 applied the terms only to the setup on which they were measured.
 func (c *comparison) mixesCorrectionTerms() bool {
 	pools := c.allPools()
 	lacksTerms := func(d metrics.Deployment) bool { return d.CorrectionTerms == [3]float64{} }
@@ -82,8 +82,8 @@ func (c *comparison) whyUnpaired() string {
 	return "the runs replay different requests"
 }
 
-// tooFewPaired reports whether a run and its reference ran too different parts of their trace. In a fixed time, a
-// faster system is rightly given more requests.
+// tooFewPaired reports whether a run has too few requests in common with its reference run. Pairs of timed runs are
+// exempt, because a faster system is given more requests in a fixed time.
 func (c *comparison) tooFewPaired(r *comparedRun) bool {
 	referenceLen := c.referenceRun(r).Requests.Len
 	timedPair := r.partner != nil && r.Timed()
@@ -92,7 +92,8 @@ func (c *comparison) tooFewPaired(r *comparedRun) bool {
 		float64(r.numPaired) < minPairedFraction*float64(max(referenceLen, r.Requests.Len))
 }
 
-// batchJobReason returns a reason if the job's time is all that is judged. Parts of a run say nothing of it.
+// batchJobReason returns a reason to withhold verdicts if the default primary figure is a batch job's total time, which
+// cannot be resampled from parts of the run. Otherwise it returns "".
 func (c *comparison) batchJobReason() string {
 	if c.isBatchJob() && c.adaptsPrimary() {
 		return "a batch job is a single sample"
@@ -120,8 +121,8 @@ func (c *comparison) fewRequestsReason() string {
 	return ""
 }
 
-// autocorrelationReason returns a reason to withhold verdicts if the number of requests in the system stays
-// correlated across the tenths of the run. It does so near saturation, and also if it follows a load curve.
+// autocorrelationReason returns a reason to withhold verdicts if the number of requests in the system stays correlated
+// across the tenths of the run. That happens near saturation, and under a slowly changing load.
 func (c *comparison) autocorrelationReason() string {
 	isAutocorrelated := func(r *comparedRun) bool {
 		n := r.numArrived()
@@ -133,7 +134,9 @@ func (c *comparison) autocorrelationReason() string {
 	}
 
 	cause := "the load or the queues change slowly"
-	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool { return r.Summary.Get(summarykey.Saturated).Bool() }); i >= 0 {
+	if i := slices.IndexFunc(c.allRuns, func(r *comparedRun) bool {
+		return r.Summary.Get(summarykey.Saturated).Bool()
+	}); i >= 0 {
 		cause = c.allRuns[i].Name + " is saturated"
 	}
 	return cause + ", so the tenths of this trace are not independent samples"
@@ -142,9 +145,7 @@ func (c *comparison) autocorrelationReason() string {
 // numArrived counts the requests that arrive before the window ends.
 func (r *comparedRun) numArrived() int {
 	arrival := r.Requests.Numbers("arrival_ms")
-	return sort.Search(len(arrival), func(i int) bool {
-		return r.Windowed && arrival[i] > r.EndMs
-	})
+	return sort.Search(len(arrival), func(i int) bool { return r.Windowed && arrival[i] > r.EndMs })
 }
 
 // sinceStart returns a column of times relative to the first arrival or the end of the warm-up.

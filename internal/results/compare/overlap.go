@@ -20,10 +20,10 @@ const (
 // workOverlap is what both sides have in common. Figures, verdicts, findings and gates all read it.
 type workOverlap struct {
 	sameRequests bool // both were offered the same requests
-	onlyTasks    bool // both ran tasks, but with other calls, as two versions of an agent do
+	onlyTasks    bool // both ran tasks, but with different calls, as two versions of an agent do
 
-	fewerCalls, fewerTasks string // how the new side was given less, or ""
-	whyNoGatePasses        string // why no gate may pass, or ""
+	fewerCalls, fewerTasks string // clauses that say how much less the new side was given, or ""
+	whyNoGatePasses        string // "" if gates may pass
 }
 
 // findOverlap decides what the sides share. The first row that matches applies:
@@ -33,7 +33,8 @@ type workOverlap struct {
 //	only that both are tasks  task             has fewer tasks or calls, or exceeds an E2E limit in model time
 //	nothing                   request          was given fewer
 //
-// No count decides anything if a run covers a period, as a timed run or a service's log does.
+// The numbers of calls and tasks are not compared if a run covers a fixed period, as a timed run or a service's log
+// does.
 func (c *comparison) findOverlap() {
 	overlap := &c.overlap
 	severalCalls := slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.HasTasks() })
@@ -77,7 +78,7 @@ func (c *comparison) findOverlap() {
 	}
 }
 
-// traceInfo describes the run's trace. It is zero if the requests came from outside.
+// traceInfo describes the run's first trace. It is zero if the run recorded no trace.
 func (r *comparedRun) traceInfo() rundir.Trace {
 	if len(r.Info.Traces) == 0 {
 		return rundir.Trace{}
@@ -95,8 +96,9 @@ func (c *comparison) lacksCounterpart(r *comparedRun) bool {
 	return !slices.ContainsFunc(c.runsBySide[1-r.side], r.hasPromptsOf)
 }
 
-// hasPromptsOf reports whether two logs have equal prompt lengths at one load. Where that load is stated, one may
-// have stopped earlier. Otherwise nearly equal starts show it. A summary has only the mean length.
+// hasPromptsOf reports whether two logs have the same prompt lengths at the same load. If both state their load, one
+// log may have stopped earlier. Otherwise their arrival times must be nearly equal. For a summary, the mean prompt
+// length is compared instead.
 func (r *comparedRun) hasPromptsOf(other *comparedRun) bool {
 	const minJitterMs, tolerance = 100, 0.01
 	bothReportLoad := r.logReportsLoad() && other.logReportsLoad()
@@ -124,8 +126,8 @@ func (r *comparedRun) hasPromptsOf(other *comparedRun) bool {
 		(isSubMultiset(lengths, otherLengths) || isSubMultiset(otherLengths, lengths))
 }
 
-// isSubMultiset reports whether superset has each length of subset at least as often. A failed request's length may be
-// an unknown 0.
+// isSubMultiset reports whether superset has each length of subset at least as often. It ignores lengths of 0, which a
+// log may give for a failed request.
 func isSubMultiset(subset, superset []float64) bool {
 	remaining := map[float64]int{}
 	for _, length := range superset {

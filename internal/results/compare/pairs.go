@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/stats"
 )
 
-// Pairs describes the E2E of the same requests in two runs, as new − base. It tests nothing:
-// the requests of one run are not independent samples.
+// Pairs describes the change in E2E of the same requests in two runs, as new − base. Lost lists the requests that
+// slowed down the most. There is no significance test, because the requests of one run are not independent samples.
 type Pairs struct {
 	Slower int     `json:"slower"`
 	Faster int     `json:"faster"`
@@ -67,10 +67,7 @@ func (c *comparison) requestPairs() *Pairs {
 
 	// Keep only the requests that slowed down the most.
 	slices.SortFunc(pairs.Lost, func(a, b Pair) int {
-		return cmp.Or(
-			cmp.Compare(b.New-b.Base, a.New-a.Base),
-			cmp.Compare(a.Request, b.Request),
-		)
+		return cmp.Or(cmp.Compare(b.New-b.Base, a.New-a.Base), cmp.Compare(a.Request, b.Request))
 	})
 	pairs.Lost = pairs.Lost[:min(len(pairs.Lost), maxListedSlowdowns)]
 	return pairs

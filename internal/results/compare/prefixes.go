@@ -4,8 +4,9 @@ import (
 	"slices"
 )
 
-// fallBackToPrefixHits lets the prefixes that prompts share stand for the cached tokens, if a gate is on those and no
-// recording has any. A mock, or a server without a prefix cache, would otherwise pass every agent.
+// fallBackToPrefixHits estimates the cached tokens from the prefixes that prompts share, if a gate checks a cache
+// figure and all runs are recordings without cached tokens. Otherwise any agent would pass the gate on a mock, or on a
+// server without a prefix cache.
 func (c *comparison) fallBackToPrefixHits() {
 	isOnCache := func(g Gate) bool { return (&Measure{Key: g.Key}).dependsOnCache() }
 	mayHaveHits := func(r *comparedRun) bool { return r.PrefixHitRatio == nil }

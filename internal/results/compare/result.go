@@ -1,5 +1,5 @@
-// Package compare determines whether two sets of runs did the same work, how their figures differ, and
-// where the difference comes from.
+// Package compare determines whether two sets of runs did the same work, how their metrics differ, and where the
+// difference comes from. A run-level metric, such as p90 TTFT, is called a figure; see [Figure].
 //
 // [Runs] takes the two sides, base and new, and returns a [Result]. Every output format prints that
 // one value, so they cannot disagree.
@@ -60,7 +60,7 @@ const (
 	Cheaper     Verdict = "cheaper"
 	Costlier    Verdict = "costlier"
 	NotShown    Verdict = "no difference shown"
-	Withheld    Verdict = "no verdict" // it would favour a side that did less work, or lies within the latency model's error
+	Withheld    Verdict = "no verdict" // the change favours less work, or is within the latency model's error
 )
 
 // Worse reports whether the new side is worse.
@@ -101,9 +101,10 @@ type Result struct {
 
 	otherKernels bool // the sides are simulations of different hardware or kernels
 	assumesLink  bool // their ratios depend on an assumed PCIe link
-	// MainAssumption stands for a long Assumption on a screen; "" if that is short.
+	// MainAssumption is a short form of Assumption for the screen. It is "" if Assumption is already short.
 	MainAssumption string `json:"-"`
-	// IsTimedLoop is set if all runs kept the same closed loop going for a fixed time, so that their counts are results.
+	// IsTimedLoop is set if all runs kept the same closed loop going for a fixed time, so that their request counts
+	// depend on the system's speed.
 	IsTimedLoop bool `json:"-"`
 	// Interrupted names the repetitions that were left out.
 	Interrupted []string `json:"-"`
@@ -114,7 +115,7 @@ type Side struct {
 	Name         string   `json:"name"`
 	Runs         []string `json:"runs"`
 	Live         bool     `json:"live"`
-	Log          bool     `json:"log,omitempty"` // it is a request log, which records no settings
+	Log          bool     `json:"log,omitempty"` // the first run is a request log, which records no settings
 	Offered      Number   `json:"offered"`
 	Completed    Number   `json:"completed"`
 	InputTokens  Number   `json:"input_tokens"`
@@ -139,10 +140,10 @@ type Figure struct {
 	Measure
 	Primary bool `json:"primary"`
 	Estimate
-	// Infinite counts lost requests as infinitely slow. Only percentiles have it. It is the figure's
-	// own estimate too, unless it is infinite on both sides.
+	// Infinite is the estimate with lost requests counted as infinitely slow, and exists only for percentiles. It
+	// equals the embedded Estimate, unless it is not measured or is infinite on both sides.
 	Infinite *Estimate `json:"failures_infinite,omitempty"`
-	// Completed leaves lost requests out. It is set if the figure's own estimate counts some.
+	// Completed holds the values without lost requests. It is set if the embedded Estimate counts lost requests.
 	Completed *Values `json:"completed_only,omitempty"`
 }
 
@@ -162,7 +163,7 @@ func valuesOf(base, new float64) Values {
 
 // Estimate holds a figure's value on both sides and the statistics of its change.
 type Estimate struct {
-	Base       Number `json:"base"` // geometric mean over the runs
+	Base       Number `json:"base"` // mean over the runs; geometric, except for attainment or with a 0
 	New        Number `json:"new"`
 	BaseSpread Number `json:"base_cv"`
 	NewSpread  Number `json:"new_cv"`
@@ -174,7 +175,10 @@ type Estimate struct {
 	AdjustedP Number `json:"adjusted_p"`
 
 	Verdict Verdict `json:"verdict,omitempty"`
-	Reason  string  `json:"reason,omitempty"` // why it is not measured, or its interval or verdict is missing or surprising
+
+	// Reason says why the figure is not measured, or why its interval or verdict is missing or surprising.
+	Reason string `json:"reason,omitempty"`
+
 	// The sample size needed to detect a change of [Result].Show: runs per side, or a multiple of
 	// the trace's length.
 	RunsNeeded  int `json:"runs_needed,omitempty"`

@@ -17,7 +17,8 @@ const minSamples = 3
 // Pairing says what the samples of the method [Paired] are.
 type Pairing struct {
 	Samples int `json:"samples"`
-	// Of is "traces" if the pairs replay several; those of one trace are then averaged. Otherwise it is "seeds".
+	// Of is "traces" if the pairs replay several traces, and the pairs of one trace are then averaged into one sample.
+	// Otherwise it is "seeds".
 	Of string `json:"of"`
 }
 
@@ -27,18 +28,16 @@ const (
 	OfSeeds  = "seeds"
 )
 
-// pairRuns gives each simulated run the one of the other side that has its trace and its seeds, and puts
-// both sides in the order of the pairs. It does nothing unless that makes two or more different pairs of
-// all runs. If only some runs prevent it, it returns a sentence that names one.
+// pairRuns gives each simulated run a partner on the other side with the same trace and seeds, and sorts both sides by
+// pair. It does nothing unless every run gets a partner and at least two pairs differ. If only duplicate or partnerless
+// runs prevent the pairing, it returns a sentence that names such a run.
 func (c *comparison) pairRuns() (obstacle string) {
 	allRuns := slices.Concat(c.runsBySide[:]...)
 	if slices.ContainsFunc(allRuns, func(r *comparedRun) bool { return r.IsLive() }) {
 		return ""
 	}
 
-	slices.SortStableFunc(allRuns, func(a, b *comparedRun) int {
-		return cmp.Compare(a.Name, b.Name)
-	})
+	slices.SortStableFunc(allRuns, func(a, b *comparedRun) int { return cmp.Compare(a.Name, b.Name) })
 	keys := pairingKeys(allRuns)
 	runsByKey := [2]map[string]*comparedRun{{}, {}}
 	for _, r := range allRuns {
@@ -78,7 +77,8 @@ func (c *comparison) pairRuns() (obstacle string) {
 	return ""
 }
 
-// pairingKeys returns a key for each run, made of its trace and its values of the seeds that all of the runs have.
+// pairingKeys returns a key for each run: its trace's digest, followed by its value of each seed setting that all runs
+// have.
 func pairingKeys(allRuns []*comparedRun) map[*comparedRun]string {
 	settings := map[*comparedRun]map[string]string{}
 	keys := map[*comparedRun]string{}
@@ -113,7 +113,8 @@ func allAlike(side []*comparedRun) bool {
 	return true
 }
 
-// findSamples groups the pairs. Those of one trace share its traffic, so among several traces they are one sample.
+// findSamples groups the pairs into independent samples. With a single trace, each pair is a sample. With several
+// traces, the pairs of one trace share its traffic, and so form one sample.
 func (c *comparison) findSamples() {
 	byTrace := map[string][]int{}
 	for i, r := range c.runsBySide[0] {
@@ -132,8 +133,8 @@ func (c *comparison) findSamples() {
 	c.Pairing = &Pairing{Samples: len(c.pairsBySample), Of: OfTraces}
 }
 
-// referenceRun returns the run whose requests those of r are compared with: the base run of its pair, or else
-// the first base run.
+// referenceRun returns the run with which r's requests are paired: the base run of r's pair, or else the first base
+// run.
 func (c *comparison) referenceRun(r *comparedRun) *comparedRun {
 	switch {
 	case r.partner == nil:
@@ -157,7 +158,7 @@ func (c *comparison) choosePairedMethod() {
 
 const seedsAdvice = "run both sides with five seeds (--seed), and compare all runs"
 
-// adviseSeeds says how to get the samples that one simulation a side cannot give.
+// adviseSeeds tells the user how to get independent samples if one simulation per side is not enough.
 func (c *comparison) adviseSeeds() string {
 	if c.allRuns[0].Setting("trace.path.0").Exists() {
 		return "run both sides on five traces that trace generate or trace resample writes with different seeds, and compare all runs"
@@ -170,12 +171,12 @@ func (c *comparison) adviseSeeds() string {
 	return seedsAdvice
 }
 
-// estimatePairs sets the values of both sides and their change. reason explains a missing interval.
+// estimatePairs sets e's Base, New and Ratio from paired runs, and returns the tested change. reason explains a missing
+// interval.
 func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reason string) {
 	allValues := slices.Concat(e.runValues[:]...)
 	mean := stats.GeometricMean
 	test := stats.Paired
-
 	// Attainment can be 0, and a geometric mean needs positive values.
 	if f.Key == attainmentKey || slices.Min(allValues) <= 0 {
 		mean = stats.Mean
@@ -208,12 +209,11 @@ func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reas
 	return test(samples[0], samples[1]), ""
 }
 
-// lossChange handles a percentile that falls among the lost requests. It is certain only if it does so in
-// every run of one side, and in none of the other.
+// lossChange returns the change of a percentile that lost requests make infinite. The change is significant only if the
+// percentile is infinite in every run of one side, and in no run of the other.
 func lossChange(values [2][]float64) stats.Change {
 	for side, sign := range []float64{-1, 1} {
-		if math.IsInf(slices.Min(values[side]), 1) &&
-			!math.IsInf(slices.Max(values[1-side]), 1) {
+		if math.IsInf(slices.Min(values[side]), 1) && !math.IsInf(slices.Max(values[1-side]), 1) {
 			change := stats.Untested(sign * math.MaxFloat64)
 			change.P = 0
 			return change

@@ -15,7 +15,7 @@ import (
 // contextLength names the maximum number of tokens that a server takes in a request.
 const contextLength = "context length"
 
-// sizedAtStart lists what a server derives from the memory that it finds, so that a restart may change it.
+// sizedAtStart lists the settings that a server derives from its free memory at startup. A restart may change them.
 var sizedAtStart = []string{
 	"num_gpu_blocks", "num_cpu_blocks", "kv_cache_size_tokens", "kv_cache_max_concurrency", "max_total_num_tokens",
 }
@@ -23,7 +23,7 @@ var sizedAtStart = []string{
 // labelPattern matches a label of a metric, as a replay writes it.
 var labelPattern = regexp.MustCompile(`(\w+)=("(?:[^"\\]|\\.)*")`)
 
-// pythonLiterals are the values that vLLM reports as Python prints them.
+// pythonLiterals translates the values that vLLM reports in Python's syntax.
 var pythonLiterals = map[string]string{"True": "true", "False": "false", "None": "not set", "": "not set"}
 
 // serverSettings returns the settings that the servers of a replay reported: the labels of metrics such
@@ -49,12 +49,11 @@ func (r *comparedRun) serverSettings() (facts []runFact) {
 		return nil
 	}
 
-	// Settings do not change in a run, and the file may be large. Reading ends when a server is scraped so
-	// often that all others have had their turn.
+	// Settings do not change during a run, and the file may be large. So stop once one server has been scraped more
+	// than maxScrapes times, by when the other servers have been scraped too.
 	const maxScrapes = 10
 	scrapesByTarget, lastScrapeTime := map[string]int{}, map[string]string{}
-	for row, err := rows.Read(); err == nil &&
-		scrapesByTarget[row[targetCol]] <= maxScrapes; row, err = rows.Read() {
+	for row, err := rows.Read(); err == nil && scrapesByTarget[row[targetCol]] <= maxScrapes; row, err = rows.Read() {
 		if lastScrapeTime[row[targetCol]] != row[timeCol] {
 			lastScrapeTime[row[targetCol]] = row[timeCol]
 			scrapesByTarget[row[targetCol]]++
@@ -70,7 +69,7 @@ func (r *comparedRun) serverSettings() (facts []runFact) {
 	return slices.Compact(facts)
 }
 
-// settingsIn returns the labels of a metric, except those that name its source and private ones.
+// settingsIn returns the labels of a metric, except for "engine" and private labels, which start with an underscore.
 func settingsIn(labels string) (facts []runFact) {
 	for _, m := range labelPattern.FindAllStringSubmatch(labels, -1) {
 		value, err := strconv.Unquote(m[2])

@@ -36,8 +36,9 @@ func Settings(r *runs.Run) map[string]string {
 
 	// Without a CPU offload tier, its bandwidth has no effect.
 	const offloadPrefix = "cluster.cache.l1_"
-	if !slices.ContainsFunc([]string{"blocks", "gib", "ratio"},
-		func(size string) bool { return r.Setting(offloadPrefix+size).Float() > 0 }) {
+	if !slices.ContainsFunc([]string{"blocks", "gib", "ratio"}, func(size string) bool {
+		return r.Setting(offloadPrefix+size).Float() > 0
+	}) {
 		delete(flat, offloadPrefix+"gbps")
 	}
 
@@ -47,10 +48,11 @@ func Settings(r *runs.Run) map[string]string {
 	return flat
 }
 
-// policyKey stands for the policy program among the settings.
+// policyKey is the pseudo-key under which [Settings] lists the policy program.
 const policyKey = "--policy"
 
-// VaryingUserSettings returns, for each run, the settings that its user chose and in which the runs differ.
+// VaryingUserSettings returns, for each run, the settings in which the runs differ. It omits a derived value if the
+// user set that key in another run, or if a setting of the user's explains the difference.
 func VaryingUserSettings(runList []*runs.Run) []map[string]string {
 	c := &comparison{}
 	for _, r := range runList {
@@ -72,8 +74,8 @@ func VaryingUserSettings(runList []*runs.Run) []map[string]string {
 
 // varyingKeys lists the keys whose values differ between runs, and returns each run's settings.
 //
-// It leaves out a key that no user chose, if a choice explains it: more GPUs hold more KV blocks. A
-// derived value that changed by itself, as with another version of the catalogue, stays.
+// It leaves out a derived key if a setting of the user's explains the difference, as more GPUs explain more KV blocks.
+// A derived value that changed by itself, as with another version of the catalogue, stays.
 func (c *comparison) varyingKeys() ([]string, map[*comparedRun]map[string]string) {
 	allKeys := map[string]string{}
 	for _, r := range c.allRuns {
@@ -105,8 +107,8 @@ func (c *comparison) varyingKeys() ([]string, map[*comparedRun]map[string]string
 	}), settings
 }
 
-// supportsKey reports whether the program that wrote a run has a key. Another version, or a replay, may not,
-// and then its absence is no difference.
+// supportsKey reports whether the program that wrote a run knows a configuration key. Another version, or a replay, may
+// not know the key, whose absence then does not count as a difference.
 func (c *comparison) supportsKey(r *comparedRun, key string) bool {
 	section, setting := key, r.Setting(key)
 	for !setting.Exists() && strings.Contains(section, ".") {
@@ -140,8 +142,8 @@ var (
 	memoryKeyPattern   = regexp.MustCompile(`^(.*)engine\.(num_gpu_blocks|kv_cache_bytes_per_token)$`)
 )
 
-// mayExplain reports whether a derived key can follow from another. Except for its seed, the settings
-// of an instance follow only from each other.
+// mayExplain reports whether changing the setting named by cause can change the derived setting named by key. An
+// instance's engine and latency settings, except for seeds, are derived only from each other.
 func mayExplain(cause, key string) bool {
 	return instanceKeyPattern.MatchString(cause) ||
 		!instanceKeyPattern.MatchString(key) ||
@@ -155,9 +157,7 @@ func (r *comparedRun) isDerived(key string) bool {
 	key = r.sourceKey(key)
 	if r.Info.Derived == nil {
 		m := memoryKeyPattern.FindStringSubmatch(key)
-		return m != nil &&
-			!r.Info.KeptDerived &&
-			r.Setting(r.SettingKey(m[1]+tunable.GPU)).Str != ""
+		return m != nil && !r.Info.KeptDerived && r.Setting(r.SettingKey(m[1]+tunable.GPU)).Str != ""
 	}
 	return r.listsAsDerived(key)
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Systems is like [Runs], but never averages runs of different systems. It compares each system among
-// the new runs with each among the base runs. Logs record no settings, so each of their loads is compared
-// with the same load of the other side.
+// Systems is like [Runs], but never averages runs of different systems. It compares each system among the new runs with
+// each among the base runs. Logs record no settings, so they are grouped by load, and each load is compared with the
+// same load on the other side.
 func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 	same := sameSystem
 	if areVariants(base, new) {
@@ -40,8 +40,9 @@ func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 	return results, nil
 }
 
-// areVariants reports whether recordings are compared with a single one. Their mean would then allow no verdict on
-// the agent, and might hide a worse version of it behind a better one.
+// areVariants reports whether all runs are of recordings, and the base side has a single recording. The new recordings
+// are then compared one by one: their mean would allow no verdict on the agent, and might hide a worse version behind a
+// better one.
 func areVariants(base, new []*runs.Run) bool {
 	isOther := func(r *runs.Run) bool { return r.Digest() != base[0].Digest() }
 	isNoRecording := func(r *runs.Run) bool { return !(&comparedRun{Run: r}).traceInfo().Recording }
@@ -51,23 +52,20 @@ func areVariants(base, new []*runs.Run) bool {
 // ErrNoCommonLoad says that two sets of benchmarks cannot be compared.
 var ErrNoCommonLoad = errors.New("the sides have no load in common")
 
-// compareByLoad compares the loads that both sides have, the lightest first. No gate passes if the new side lacks one.
+// compareByLoad compares the loads that both sides have, the lightest first. The gates cannot pass if the new side
+// lacks a load of the base side. If each side has just one load, the two are compared even if they differ.
 func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err error) {
 	if len(base) == 1 && len(new) == 1 {
 		r, err := Runs(base[0], new[0], o)
 		return []*Result{r}, err
 	}
 
-	slices.SortStableFunc(base, func(a, b []*runs.Run) int {
-		return compareLoads(a[0], b[0])
-	})
+	slices.SortStableFunc(base, func(a, b []*runs.Run) int { return compareLoads(a[0], b[0]) })
 	allGroups := slices.Concat(base, new)
 	var loads []*comparison
 	var unmatched [][]*runs.Run
 	for _, baseGroup := range base {
-		i := slices.IndexFunc(new, func(b []*runs.Run) bool {
-			return runs.SameLoad(baseGroup[0], b[0])
-		})
+		i := slices.IndexFunc(new, func(b []*runs.Run) bool { return runs.SameLoad(baseGroup[0], b[0]) })
 		if i < 0 {
 			unmatched = append(unmatched, baseGroup)
 			continue
@@ -110,10 +108,7 @@ func compareByLoad(base, new [][]*runs.Run, o Options) (results []*Result, err e
 func compareLoads(a, b *runs.Run) int {
 	inputA, outputA := a.MeanLengths()
 	inputB, outputB := b.MeanLengths()
-	return cmp.Or(
-		a.Load().Compare(b.Load()),
-		cmp.Compare(inputA+outputA, inputB+outputB),
-	)
+	return cmp.Or(a.Load().Compare(b.Load()), cmp.Compare(inputA+outputA, inputB+outputB))
 }
 
 // loadLabel names a group's load, and its mean lengths if those of any other group differ.
@@ -150,9 +145,7 @@ func groupRuns(runList []*runs.Run, same func(a, b *runs.Run) bool) (systems [][
 // sameSystem reports whether two runs are repetitions, or differ only in seeds and in the version of
 // Reprise. Repetitions may have other addresses, since a server can be restarted between them.
 func sameSystem(a, b *runs.Run) bool {
-	if a.IsRepetition() &&
-		b.IsRepetition() &&
-		filepath.Dir(a.Dir) == filepath.Dir(b.Dir) {
+	if a.IsRepetition() && b.IsRepetition() && filepath.Dir(a.Dir) == filepath.Dir(b.Dir) {
 		return true
 	}
 	pair := &comparison{allRuns: []*comparedRun{{Run: a}, {Run: b, side: 1}}}

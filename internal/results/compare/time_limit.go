@@ -9,9 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// excuseTimeLimit keeps a time limit from deciding a comparison. Which calls are open when a run's time is up is
-// chance, so they count neither as infinitely slow nor as less work. A limit that only some runs have is a way
-// of dropping work like any other.
+// excuseTimeLimit keeps a time limit from deciding a comparison. It is a matter of chance which calls are in flight
+// when the time is up, so these count neither as infinitely slow nor as less work. Nothing is excused if the runs have
+// different limits, because a limit is then just another way of dropping work.
 func (c *comparison) excuseTimeLimit() {
 	const key = "limits.max_sim_time_ms"
 	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
@@ -26,9 +26,9 @@ func (c *comparison) excuseTimeLimit() {
 	}
 }
 
-// excuseCutOff moves the calls that the time limit cut or left unsent from the lost ones to
-// [requestCoverage].numCutOff. A call that the server had stalled or starved stays lost: it had taken longer than every
-// completed call, by more than its own tokens explain. In a batch job, calls wait that long by design.
+// excuseCutOff stops counting as lost the calls that the time limit cut off or left unsent, and counts them in
+// numCutOff instead. A call that the server had stalled or starved stays lost: it had taken longer than every completed
+// call, by more than its own tokens explain. That exception does not apply to a batch job, whose calls wait by design.
 func (r *comparedRun) excuseCutOff() {
 	const slack = 2 // a longer context makes each token slower
 	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
@@ -61,22 +61,25 @@ func (r *comparedRun) excuseCutOff() {
 	}
 }
 
-// fewerWithinLimit says how a side did less of the work if the time limit stopped it far behind the other side, and
-// otherwise returns "". In a timed run the number of calls is a result.
+// fewerWithinLimit returns the text for [Side].LessWork if the time limit stopped a side far behind the other, and
+// otherwise "". Timed runs are exempt, because their number of calls measures their speed.
 func (c *comparison) fewerWithinLimit(side int) string {
 	wasStopped := slices.ContainsFunc(c.runsBySide[side], func(r *comparedRun) bool {
 		return r.numCutOff > 0 && !r.Timed()
 	})
 	completed := c.summaryMeanBySide(summarykey.AccountingCompleted)
 	numCompleted, otherCompleted := completed[side], completed[1-side]
-	if wasStopped && numCompleted+1 < minPairedFraction*otherCompleted { // one call decides nothing, however few there are
+
+	// The +1 keeps a single call from deciding, even in a tiny run.
+	if wasStopped && numCompleted+1 < minPairedFraction*otherCompleted {
 		return fmt.Sprintf("completed %s calls within the time limit, against %s",
 			human.Short(numCompleted), human.Short(otherCompleted))
 	}
 	return ""
 }
 
-// gatedFigure returns a figure as a gate judges it. The attainment then leaves out the calls that were cut off.
+// gatedFigure returns a copy of a figure for checking a gate. Attainment is rescaled to leave out the calls that the
+// time limit cut off.
 func (c *comparison) gatedFigure(key string) *Figure {
 	f := *c.figureByKey(key)
 	if key == attainmentKey && slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.numCutOff > 0 }) {

@@ -34,9 +34,7 @@ func (c *comparison) computeFigures(r *comparedRun) error {
 	// The summary's value replaces the one computed from the rows, but the resamples stay.
 	for _, f := range c.Figures {
 		if f.perUnit {
-			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{
-				All: c.amountPerUnit(r, &f.Measure),
-			}
+			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{All: c.amountPerUnit(r, &f.Measure)}
 		} else if resampled := r.figureValues[figureVariant{key: f.Key}]; f.latency != Makespan ||
 			r.Summary.Get(f.Summary).Exists() {
 			r.figureValues[figureVariant{key: f.Key}] = stats.Resampled{
@@ -48,7 +46,7 @@ func (c *comparison) computeFigures(r *comparedRun) error {
 	return nil
 }
 
-// amountPerUnit returns what a mean request or task of a run uses.
+// amountPerUnit returns a run's tokens or model time per completed request or per task, depending on c.Unit.
 func (c *comparison) amountPerUnit(r *comparedRun, m *Measure) float64 {
 	total := r.summaryValue(m)
 	switch {
@@ -91,8 +89,7 @@ func (r *comparedRun) latencySample(l *Latency, segments []uint8, ifLost float64
 	}
 
 	values, segments := r.latencies(l, ifLost), slices.Clip(segments)
-	if r.Calls > r.Lost &&
-		!slices.ContainsFunc(values, func(ms float64) bool { return ms < math.Inf(1) }) {
+	if r.Calls > r.Lost && !slices.ContainsFunc(values, func(ms float64) bool { return ms < math.Inf(1) }) {
 		return stats.NewSample(nil, nil) // completed calls lack this latency
 	}
 
@@ -129,9 +126,7 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Bootstrap, segments []uint8
 	sumServed := func(name string) stats.SegmentTotals { return sumBySegment(r.servedByRow, r.Requests.Numbers(name)) }
 
 	// Clamp the arrivals to the window's start, so that no segment's duration includes the warm-up.
-	ones, arrival :=
-		slices.Repeat([]float64{1}, r.Requests.Len),
-		slices.Clone(r.Requests.Numbers("arrival_ms"))
+	ones, arrival := slices.Repeat([]float64{1}, r.Requests.Len), slices.Clone(r.Requests.Numbers("arrival_ms"))
 	for i, arrivalMs := range arrival {
 		arrival[i] = max(arrivalMs, r.StartMs)
 	}
@@ -145,20 +140,16 @@ func (r *comparedRun) resampleRates(bootstrap *stats.Bootstrap, segments []uint8
 	}
 
 	r.figureValues[figureVariant{key: outputThroughputKey}] = bootstrap.Ratio(
-		r.scaleToProduced(sumServed("output_tokens")),
-		durationsMs,
-	)
+		r.scaleToProduced(sumServed("output_tokens")), durationsMs)
 	r.figureValues[figureVariant{key: requestThroughputKey}] = bootstrap.Ratio(served, durationsMs)
 	r.figureValues[figureVariant{key: goodputKey}] = bootstrap.Ratio(good, durationsMs)
 	r.figureValues[figureVariant{key: attainmentKey}] = bootstrap.Ratio(good, due)
 	r.figureValues[figureVariant{key: cacheHitRatioKey}] = bootstrap.Ratio(
-		sumServed("cached_tokens"),
-		sumServed("input_tokens"),
-	)
+		sumServed("cached_tokens"), sumServed("input_tokens"))
 }
 
-// scaleToProduced scales the output tokens of the requests that ended in a window to those that were produced in it,
-// which the summary's rate counts.
+// scaleToProduced rescales the output tokens of the requests that ended in the window, so that they add up to the
+// tokens produced in the window. The summary's throughput counts the latter.
 func (r *comparedRun) scaleToProduced(tokens stats.SegmentTotals) stats.SegmentTotals {
 	produced := r.Figure(summarykey.OutputThroughput) * (r.EndMs - r.StartMs) / 1000
 	if ended := lists.Sum(tokens[:]); r.Windowed && produced > 0 && ended > 0 {

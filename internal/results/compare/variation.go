@@ -117,7 +117,8 @@ var variedTotals = []struct {
 	{"cumulative_ms", "cumulative time", func(t Totals) float64 { return t.ModelMs + t.ToolMs }},
 }
 
-// CompareVariation compares the variation of two sets of repetitions.
+// CompareVariation compares how much the totals vary among free-running and among replayed repetitions. It leaves out
+// interrupted runs, and needs two complete runs on each side.
 func CompareVariation(free, replayed []Totals) (*Variation, error) {
 	var interruptedDirs []string
 	dropInterrupted := func(side []Totals) (complete []Totals) {
@@ -134,8 +135,7 @@ func CompareVariation(free, replayed []Totals) (*Variation, error) {
 	replayed = dropInterrupted(replayed)
 	if n := min(len(free), len(replayed)); n < 2 {
 		return nil, usererr.New(
-			"--variation needs at least 2 repetitions on each side that ran to their end, but a side has %d",
-			n).
+			"--variation needs at least 2 repetitions on each side that ran to their end, but a side has %d", n).
 			Remedy("Name more runs on that side, or repeat the replay with -n 5")
 	}
 

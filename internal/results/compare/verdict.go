@@ -35,12 +35,12 @@ func (c *comparison) estimateAll() {
 	c.assignVerdicts(primary)
 }
 
-// countLostAsInfinite lets a percentile count lost requests as infinitely slow. If it is then infinite on both
-// sides, only the completed requests can tell them apart.
+// countLostAsInfinite re-estimates a percentile with lost requests counted as infinitely slow. If that makes it
+// infinite on both sides, the figure keeps its estimate from the completed requests, which can still tell the sides
+// apart.
 func (c *comparison) countLostAsInfinite(f *Figure) {
 	f.Infinite = c.estimate(f, true)
-	if f.Infinite.Verdict == NotMeasured ||
-		(f.Infinite.Base.Infinite() && f.Infinite.New.Infinite()) {
+	if f.Infinite.Verdict == NotMeasured || (f.Infinite.Base.Infinite() && f.Infinite.New.Infinite()) {
 		return
 	}
 	if slices.ContainsFunc(c.allRuns, (*comparedRun).hasFailures) {
@@ -73,17 +73,11 @@ func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 			append(e.runValues[r.side], value.All)
 	}
 
-	e.Base, e.New =
-		Number(stats.GeometricMean(e.runValues[0])),
-		Number(stats.GeometricMean(e.runValues[1]))
+	e.Base, e.New = Number(stats.GeometricMean(e.runValues[0])), Number(stats.GeometricMean(e.runValues[1]))
 	if f.Key == attainmentKey { // one run with 0 would make the geometric mean 0
-		e.Base, e.New =
-			Number(stats.Mean(e.runValues[0])),
-			Number(stats.Mean(e.runValues[1]))
+		e.Base, e.New = Number(stats.Mean(e.runValues[0])), Number(stats.Mean(e.runValues[1]))
 	}
-	e.BaseSpread, e.NewSpread =
-		Number(stats.Variation(e.runValues[0])),
-		Number(stats.Variation(e.runValues[1]))
+	e.BaseSpread, e.NewSpread = Number(stats.Variation(e.runValues[0])), Number(stats.Variation(e.runValues[1]))
 
 	if f.dependsOnCache() && !e.Base.Known() && !e.New.Known() {
 		e.Reason = "neither side reports cached tokens"
@@ -150,16 +144,15 @@ func (r *comparedRun) whyMissing(f *Figure, lostAsInfinite bool) string {
 	return r.Name + " has no " + f.Label
 }
 
-// needsSeeds ends a reason for which one simulation a side gives no interval.
+// needsSeeds is appended to the reasons why one simulation per side gives no interval.
 const needsSeeds = "; run several seeds"
 
-// fleetResized reports whether the size of the fleet changed in the run.
 func (r *comparedRun) fleetResized() bool {
 	return r.Figure(summarykey.ScalingStarted)+r.Figure(summarykey.ScalingStopped) > 0
 }
 
-// testChange applies the method to positive, finite values. reason explains a missing interval if the
-// method normally has one.
+// testChange runs the statistical test of c.Method on positive, finite values. reason explains a missing interval if
+// the method normally gives one.
 func (c *comparison) testChange(
 	f *Figure, e *Estimate, resampled [2][]stats.Resampled,
 ) (_ stats.Change, reason string) {
@@ -220,7 +213,8 @@ func (c *comparison) extremeChange(e *Estimate, primary bool) stats.Change {
 	return change
 }
 
-// hasEnoughRuns reports whether so many live runs can give verdicts on so many figures.
+// hasEnoughRuns reports whether the sides have enough live runs for a permutation test to reach significance, after the
+// correction for numFigures figures.
 func hasEnoughRuns(numBase, numNew, numFigures int) bool {
 	return min(numBase, numNew) >= minRepeats && float64(numFigures)*stats.SmallestP(numBase, numNew) <= stats.Level
 }
@@ -262,19 +256,17 @@ func (c *comparison) assignVerdicts(figures []*Figure) {
 				len(c.runsBySide[0]) / len(c.pairsBySample)
 			f.Reason = cmp.Or(f.Reason, f.spreadOfPairs())
 		case c.Method == Repeats:
-			f.RunsNeeded = stats.RunsNeeded(
-				f.runValues[0], f.runValues[1], numTested, c.Show, stats.Level)
+			f.RunsNeeded = stats.RunsNeeded(f.runValues[0], f.runValues[1], numTested, c.Show, stats.Level)
 		default:
-			f.LongerTrace = max(1,
-				int(math.Ceil(stats.TraceFactorNeeded(f.change, numTested, c.Show, stats.Level))))
+			f.LongerTrace = max(1, int(math.Ceil(stats.TraceFactorNeeded(f.change, numTested, c.Show, stats.Level))))
 		}
 	}
 }
 
-// MaxAdvised limits the runs a side, and the multiple of a trace, that are worth advising.
+// MaxAdvised is the largest number of runs per side, or multiple of the trace's length, that is worth advising.
 const MaxAdvised = 100
 
-// spreadOfPairs gives the range of the pairs' changes if it is too wide for more runs to help.
+// spreadOfPairs describes the range of the pairs' changes if it is too wide for more runs to help, or returns "".
 func (f *Figure) spreadOfPairs() string {
 	if f.RunsNeeded <= MaxAdvised || slices.Min(f.runValues[0]) <= 0 {
 		return ""
@@ -304,7 +296,7 @@ func (f *Figure) verdict() Verdict {
 	return Faster
 }
 
-// disagreement explains an interval that suggests another verdict than the test gives.
+// disagreement returns an explanation if the interval and the test suggest different verdicts, and otherwise "".
 func (f *Figure) disagreement(numTested int) string {
 	excludesZero, isSignificant := f.Low > 1 || f.High < 1, f.AdjustedP <= stats.Level
 	roundedUp := max(f.AdjustedP, stats.Level+0.001) // so that it is not printed as equal to the level

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// recordedTimeNote continues the reason for no verdict if the traces give their tasks different waits or
-// tool times, which change a makespan whatever the system does. Otherwise it returns "".
+// recordedTimeNote returns a suffix for NoVerdict if the traces give their tasks different waits or tool times, which
+// change a makespan whatever the system does. Otherwise it returns "".
 func (c *comparison) recordedTimeNote() string {
 	const minFraction = 0.01 // of the mean makespan
 	if c.overlap.sameRequests || c.changesSection("arrival.") {

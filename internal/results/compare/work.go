@@ -50,7 +50,10 @@ func (c *comparison) differences(factsOf func(*comparedRun) []runFact) []Differe
 	for _, name := range order {
 		base := valuesByName[name][0]
 		new := valuesByName[name][1]
-		seedsOfLogs := c.Base.Log && c.New.Log && c.overlap.sameRequests // they vary alike on both sides
+
+		// Logs of the same requests may use several seeds, so a fact may have several values as long as both sides have
+		// the same ones.
+		seedsOfLogs := c.Base.Log && c.New.Log && c.overlap.sameRequests
 		alike := (len(base) == 1 || seedsOfLogs) &&
 			slices.Equal(slices.Sorted(slices.Values(base)), slices.Sorted(slices.Values(new)))
 		if base != nil && new != nil && !alike {
@@ -68,7 +71,6 @@ func joinFew(values []string) string {
 	return strings.Join(values, " / ")
 }
 
-// compareWork checks that all runs did the same work.
 func (c *comparison) compareWork() {
 	c.Work = c.differences(func(r *comparedRun) []runFact { return r.workFacts })
 	c.SameWork = len(c.Work) == 0
@@ -108,7 +110,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 		facts = append(facts, runFact{"spread of think times", human.Percent(r.Setting("arrival.think_spread").Num)})
 	}
 
-	// In a timed closed loop the counts below are results, not properties of the workload.
+	// In a timed closed loop, the counts below depend on the system's speed, so they do not describe the workload.
 	if c.IsTimedLoop {
 		return append(facts, c.timedLoopWork(r)...), nil
 	}
@@ -163,7 +165,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 
 	calls, ms, err := r.Tools()
 	addCount("tool calls", calls)
-	if r.Live.Get("tools.run").Int() == 0 { // the time of executed tools is a result
+	if r.Live.Get("tools.run").Int() == 0 { // the time of executed tools is measured, not part of the workload
 		addCount("ms in tools", ms)
 	}
 
@@ -178,7 +180,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	return facts, err
 }
 
-// sharesLoadWithReplay reports whether all runs store the same load, and at least one is a replay.
+// sharesLoadWithReplay reports whether all runs store the same load settings, and at least one run is live.
 func (c *comparison) sharesLoadWithReplay() bool {
 	load := c.allRuns[0].storedLoad()
 	hasOtherLoad := func(r *comparedRun) bool { return !reflect.DeepEqual(r.storedLoad(), load) }
@@ -187,8 +189,8 @@ func (c *comparison) sharesLoadWithReplay() bool {
 		!slices.ContainsFunc(c.allRuns, hasOtherLoad)
 }
 
-// storedLoad returns the settings that decide when the calls of a trace are sent. It returns nil if the run lacks
-// them, or if it executed its tools, which they do not say.
+// storedLoad returns the settings that decide when the calls of a trace are sent. It returns nil if the run did not
+// store them, or if it executed its tools, whose durations the settings do not determine.
 func (r *comparedRun) storedLoad() any {
 	sections := r.Info.Config
 	if r.Info.Live != nil {
@@ -250,10 +252,7 @@ func (c *comparison) changedSettings() []Difference {
 
 		if live := r.Info.Live; live != nil {
 			for _, t := range live.Targets {
-				facts = append(facts,
-					runFact{"server", cmp.Or(t.Server, "unknown")},
-					runFact{"served model", t.Model},
-				)
+				facts = append(facts, runFact{"server", cmp.Or(t.Server, "unknown")}, runFact{"served model", t.Model})
 				if t.MaxModelLen > 0 {
 					facts = append(facts, runFact{contextLength, human.Count(float64(t.MaxModelLen))})
 				}
@@ -270,9 +269,6 @@ func (c *comparison) changedSettings() []Difference {
 		if r.Info.Tool.Version == "" { // a program that uses the library wrote the run
 			return facts
 		}
-		return append(facts, runFact{
-			"reprise",
-			fmt.Sprintf("%s (%.7s)", r.Info.Tool.Version, r.Info.Tool.Commit),
-		})
+		return append(facts, runFact{"reprise", fmt.Sprintf("%s (%.7s)", r.Info.Tool.Version, r.Info.Tool.Commit)})
 	})
 }

@@ -1,8 +1,9 @@
 // Package draftreuse tells whether a server has learnt the outputs of a replay.
 //
 // Some kinds of speculative decoding draft from the outputs of earlier requests: llama.cpp's ngram-mod, vLLM's suffix
-// decoding and SGLang's NGRAM. Such a server accepts more drafts once it has seen the work, and is then faster than
-// it would be on new work. A [Run] holds what a repetition accepted, and what the earlier passes over its work did.
+// decoding and SGLang's NGRAM. Such a server accepts more drafts once it has seen the work, and is then faster than it
+// would be on new work. A [Run] counts the draft tokens accepted in one repetition, and in the earlier passes over the
+// same work.
 package draftreuse
 
 import (
@@ -42,19 +43,20 @@ type EarlierPass struct {
 	Count
 }
 
-// Run is the count of a repetition.
+// Run holds the counts of one repetition and of the earlier passes over the same work.
 type Run struct {
 	Count
 	Earlier []EarlierPass `json:"earlier,omitempty"`
 }
 
-// minFractionGain is the rise of the accepted fraction that counts in a long run. A short one needs 1 ÷ √tokens more,
-// which is about three standard deviations of the difference between two sampled outputs if a draft is accepted with p
-// = 2/3.
+// minFractionGain is the smallest rise of the accepted fraction that counts in a long run. For short runs, 1/√tokens is
+// added: about three standard deviations of the difference between two sampled outputs, if a draft is accepted with a
+// probability of 2/3.
 const minFractionGain = 0.03
 
-// Exceeded returns the first earlier pass in which the server accepted clearly fewer drafts, or nil. A run with
-// fewer tokens than that pass may consist of its best calls, and so must exceed all of its accepted drafts.
+// Exceeded returns the first earlier pass in which the server accepted clearly fewer drafts, or nil. A run with fewer
+// tokens than a pass may consist of just the calls that drafted best, so it must exceed the total of that pass's
+// accepted tokens.
 func (r *Run) Exceeded() *EarlierPass {
 	for _, e := range r.Earlier {
 		tokens := float64(min(r.Outputs, e.Outputs))

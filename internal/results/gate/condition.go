@@ -18,8 +18,8 @@ import (
 type summaryMetric struct {
 	path  string
 	units unitScale
-	// worseDirection is the direction, '<' or '>', in which the metric gets worse if dropping work can improve
-	// it, and otherwise 0.
+	// worseDirection is '<' if lower values are worse, and '>' if higher ones are. It is 0 for metrics that dropping
+	// work cannot improve.
 	worseDirection byte
 	// pathWithLost is the path of the same percentile with lost calls counted as infinitely slow.
 	pathWithLost string
@@ -80,7 +80,7 @@ type Condition struct {
 	comparison
 	summaryMetric
 	limit       float64
-	findingCode string // the code of a finding whose presence is the condition
+	findingCode string // if set, the condition holds if the run has a finding with this code
 }
 
 var findingCodePattern = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
@@ -96,8 +96,9 @@ func ParseConditions(list string) ([]Condition, error) {
 			continue
 		}
 
+		// "rejected" is both a metric and a finding's code. Without an operator, it means the finding.
 		_, isMetric := lookupMetric(word)
-		if findingCodePattern.MatchString(word) && (!isMetric || word == "rejected") { // "rejected" is both a metric and a finding's code
+		if findingCodePattern.MatchString(word) && (!isMetric || word == "rejected") {
 			conditions = append(conditions, Condition{comparison: comparison{text: word}, findingCode: word})
 			continue
 		}
@@ -143,9 +144,9 @@ func (c Condition) NeedsSLO() bool {
 
 // Check returns an error for each condition that holds for the text of a summary.json.
 //
-// Dropping work never passes a condition. A metric without a value fails it, and percentiles count
-// lost calls as infinitely slow. Other metrics cannot count them, so they fail as soon as a call is
-// lost or cut short, unless a condition on lost or attainment says how many may be.
+// A run cannot pass by dropping work. A metric without a value fails the run, and percentiles of TTFT, TPOT and E2E
+// count lost calls as infinitely slow. Other metrics that dropping work can improve fail the run as soon as a call is
+// lost or cut short, unless a condition on "lost" or "attainment" limits such calls.
 func Check(conditions []Condition, summary []byte) (failures []error) {
 	r := runSummary{Result: gjson.ParseBytes(summary)}
 	r.numCalls = r.Get(summarykey.MeasuredCalls).Num
@@ -197,8 +198,8 @@ func (c Condition) whyHolds(r *runSummary) string {
 		return fmt.Sprintf("%s is %.7g%s", c.name, v, c.suffix(r, countsLost))
 	}
 
-	// The metric passes, but may leave calls out. A percentile that counts lost calls covers them all, except that a
-	// call that was cut short still lowers the E2E.
+	// The metric is within its limit, but may leave out calls that were lost or cut short. A percentile that counts
+	// lost calls accounts for both, except for E2E, which a call that was cut short still lowers.
 	uncounted := r.numLost + r.numClipped
 	if countsLost && strings.Contains(c.path, "e2e") {
 		uncounted = r.numClipped
@@ -213,8 +214,7 @@ func (c Condition) whyHolds(r *runSummary) string {
 }
 
 func (c Condition) holdsFor(v float64) bool {
-	isBeyond := (c.operator[0] == '>' && v > c.limit) ||
-		(c.operator[0] == '<' && v < c.limit)
+	isBeyond := (c.operator[0] == '>' && v > c.limit) || (c.operator[0] == '<' && v < c.limit)
 	includesLimit := len(c.operator) == 2 // <= or >=
 	return isBeyond || (includesLimit && v == c.limit)
 }
@@ -234,7 +234,8 @@ func (c Condition) classesBelowLimit(r *runSummary) string {
 	return strings.Join(missed, "; ")
 }
 
-// valueIn returns the metric, or NaN.
+// valueIn returns the metric's value, or NaN if the summary lacks it. With countsLost, it reads pathWithLost, and
+// returns +Inf if the percentile falls among the lost calls.
 func (c Condition) valueIn(r *runSummary, countsLost bool) float64 {
 	value := r.Get(c.path)
 	switch {
@@ -252,7 +253,7 @@ func (c Condition) valueIn(r *runSummary, countsLost bool) float64 {
 	return math.Inf(1)
 }
 
-// suffix returns the unit of the metric, or what it counts.
+// suffix returns the text that follows the metric's value in a message: its unit, or the codes of the findings.
 func (c Condition) suffix(r *runSummary, countsLost bool) string {
 	switch {
 	case countsLost && r.numLost > 0:

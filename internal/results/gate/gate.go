@@ -20,7 +20,7 @@ var comparisonPattern = regexp.MustCompile(`^([a-z][\w.]*) *(<=|>=|<|>|=|:) *(\d
 
 var toASCIIOperators = strings.NewReplacer("≤", "<=", "≥", ">=")
 
-// parseComparisons splits a list. exampleList is shown if a part is not a comparison.
+// parseComparisons parses a comma-separated list. The error for a malformed item shows exampleList.
 func parseComparisons(list, exampleList string) ([]comparison, error) {
 	var terms []comparison
 	for text := range strings.SplitSeq(toASCIIOperators.Replace(list), ",") {
@@ -35,7 +35,8 @@ func parseComparisons(list, exampleList string) ([]comparison, error) {
 	return terms, nil
 }
 
-// unitScale maps the units of a quantity to powers of ten, and to factors where those do not suffice.
+// unitScale converts a number with a unit to the base unit. The unit's exponent is appended to the number's text before
+// parsing, which avoids a rounding error. Minutes and hours also need a factor.
 type unitScale struct {
 	exponents   map[string]string
 	factors     map[string]float64
@@ -164,9 +165,9 @@ func speedToTPOTMs(term comparison) float64 {
 // percentileName matches the percentile before or after the name of a latency.
 var percentileName = regexp.MustCompile(`^p(\d\d)\.?(\d*)_|_p(\d\d)\.?(\d*)$`)
 
-// attainmentFlags rewrites targets such as p99_ttft<=2s as the flags that ask for the same, or returns "". One
-// attainment holds for all targets together, so it is the highest. A percentile of ITL counts gaps, and has no such
-// flags.
+// attainmentFlags rewrites targets such as p99_ttft<=2s as --slo and --attain flags, or returns "" if it cannot. One
+// attainment applies to all targets together, so it takes the highest percentile. A percentile of ITL counts token gaps
+// instead of requests, and cannot be rewritten.
 func attainmentFlags(terms []comparison) string {
 	var targets []string
 	maxPercent := 0.0

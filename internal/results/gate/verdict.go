@@ -8,13 +8,13 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// SLO is the condition that holds unless the field meets is true.
+// SLO is the condition that fails a run unless the field "meets" of its summary is true.
 const SLO = "slo"
 
 // IsVerdict reports whether the condition is [SLO].
 func (c Condition) IsVerdict() bool { return c.text == SLO }
 
-// whyNotMet says why the field meets of a summary.json is not true, or returns "".
+// whyNotMet says why the field "meets" of a summary.json is not true, or returns "".
 func whyNotMet(summaryJSON string) string {
 	const noVerdict = "the run does not show whether the SLO is met"
 	var summary metrics.Summary

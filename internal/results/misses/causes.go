@@ -13,7 +13,7 @@ import (
 // Cause is the code of a cause, as in docs/results.md.
 type Cause string
 
-// The causes. Their order in [causesByPriority] decides between those that hold together.
+// The causes. If several apply, the first in [causesByPriority] wins.
 const (
 	Lost           Cause = "lost"
 	Tools          Cause = "tools"
@@ -39,24 +39,25 @@ var causesByPriority = []Cause{
 }
 
 const (
-	longPromptFactor = 4       // times the 90th percentile makes a prompt unusually long
-	repeatFraction   = 1.0 / 3 // of the work, at which repeated prefill is a cause
-	busyFraction     = 0.7     // of the time, at which a prefill rank is busy
-	fullFraction     = 0.8     // of the KV cache or of max_num_seqs, at which calls have to wait
+	longPromptFactor = 4       // a prompt is unusually long above this multiple of the p90 length
+	repeatFraction   = 1.0 / 3 // repeated prefill is a cause from this fraction of the work
+	busyFraction     = 0.7     // a prefill rank is busy if it computes for this fraction of the time
+	fullFraction     = 0.8     // the KV cache or max_num_seqs counts as full from this utilization
 )
 
-// Miss is a call that missed a bound, or one of a task that did.
+// Miss is a call that missed a latency bound, or a call of a task that missed its bound.
 type Miss struct {
 	*Call
-	// LoneTTFTMs and LoneTPOTMs are its latencies on an idle instance whose cache holds [Call.Reusable] tokens.
-	// The caller of [Run.Misses] fills them in. They stay NaN if it cannot.
+	// LoneTTFTMs and LoneTPOTMs are the call's latencies on an idle instance whose cache holds [Call.Reusable] tokens.
+	// The caller of [Run.Misses] fills them in if it can. Otherwise they stay NaN.
 	LoneTTFTMs, LoneTPOTMs float64
 
-	weight float64   // how many missed calls or tasks it stands for
-	task   *lateTask // nil if calls are judged
+	weight float64   // the number of missed calls or tasks that this sample represents
+	task   *lateTask // nil unless tasks decide the attainment
 }
 
-// maxSampledMisses limits the misses that are examined. Fractions among 1,000 are right within about 3 points.
+// maxSampledMisses limits the misses that are examined. A sample of 1,000 gives fractions within about 3 percentage
+// points.
 const maxSampledMisses = 1000
 
 // Misses returns the misses that completed, or an even sample of them.
@@ -67,7 +68,8 @@ func (r *Run) Misses() []*Miss {
 	sample := make([]*Miss, min(len(missed), maxSampledMisses))
 	totalWeight := 0.0
 	for i := range sample {
-		// The golden ratio moves the pick within its range of misses, so that no router's period decides the sample.
+		// Pick one miss from each equal range. The offset within the range advances by the golden ratio, 0.618, so that
+		// the sample cannot fall in step with a periodic router such as round robin.
 		from, to := i*len(missed)/len(sample), (i+1)*len(missed)/len(sample)
 		c := missed[from+i*618%1000*(to-from)/1000]
 		m := &Miss{Call: c, LoneTTFTMs: math.NaN(), LoneTPOTMs: math.NaN(), weight: 1}
@@ -86,7 +88,7 @@ func (r *Run) Misses() []*Miss {
 	return sample
 }
 
-// isMiss reports whether a call missed its own bounds or, if tasks are judged, belongs to a late task.
+// isMiss reports whether a call missed its own bounds or, with ofTasks, whether it belongs to a late task.
 func (r *Run) isMiss(c *Call, ofTasks bool) bool {
 	if ofTasks {
 		return r.tasks.lateByID[c.Task] != nil
@@ -118,7 +120,7 @@ type callDelay struct {
 	rank             *rank       // where the time was lost
 	work             prefillWork // what its rank computed meanwhile
 	limit            queueLimit
-	tier             tier.Tier // Device: it waited for stores, not for loads
+	tier             tier.Tier // the source of slow KV loads; Device if stores were slow instead
 	causes           []Cause   // those that hold, by priority; Load if there is no other
 }
 
@@ -126,9 +128,9 @@ type callDelay struct {
 type causeTester struct {
 	*Run
 	faultsMatter bool
-	// Of the calls on a server, these stand in for a lone run.
+	// These are set if a miss lacks its latencies on an idle instance, as in a live run, and replace its LoneTPOTMs.
 	minTPOTMs float64
-	soloTPOTs []float64 // TPOTs of the calls that had their server to themselves, in order
+	soloTPOTs []float64 // sorted TPOTs of the calls that had their server to themselves
 }
 
 func (r *Run) newCauseTester(sample []*Miss, ofTasks bool) *causeTester {
@@ -161,13 +163,13 @@ func (r *Run) newCauseTester(sample []*Miss, ofTasks bool) *causeTester {
 	return tester
 }
 
-// soloUntil reports whether the call had its ranks to itself from its arrival.
+// soloUntil reports whether the call had its ranks to itself from its arrival until atMs.
 func (c *Call) soloUntil(atMs float64) bool {
 	return c.prefillRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1 &&
 		c.decodeRank.openCalls.loadDuring(c.arrivalMs, atMs).calls <= 1
 }
 
-// delaysOf examines each way in which a call was late.
+// delaysOf returns the delays behind each bound that a call missed, with their causes.
 func (t *causeTester) delaysOf(m *Miss) (delays []*callDelay) {
 	for b := range numBounds {
 		isLate := m.missedBounds[b]
@@ -185,8 +187,8 @@ func (t *causeTester) delaysOf(m *Miss) (delays []*callDelay) {
 	return delays
 }
 
-// locateDelays finds where a call lost the time by which it missed a bound. Both sides of a hand-off count if each
-// took longer than the bound on TTFT.
+// locateDelays finds the phase and the rank in which a call lost the time by which it missed a bound. For a missed TTFT
+// with a hand-off, it returns both the prefill and the decode rank if each alone took longer than the bound.
 func (t *causeTester) locateDelays(m *Miss, b latencyBound) []*callDelay {
 	// A missed E2E is blamed on the phase that took the most extra time: before the first token, or after it.
 	beforeFirstToken := b == boundTTFT
@@ -215,10 +217,11 @@ func (t *causeTester) locateDelays(m *Miss, b latencyBound) []*callDelay {
 	return both[:1]
 }
 
-// assignCauses applies the tests to a delay.
+// assignCauses sets d.causes, and the work, limit and tier that the tests find on the way.
 func (t *causeTester) assignCauses(d *callDelay) {
 	const maxTokenizingMs = 1000
-	// In front of a fleet that cannot keep up, if only during a peak, a holding policy has only moved the queue.
+	// A policy's hold is a cause only if the fleet kept up. If the fleet fell behind, even just during a peak, the
+	// policy has merely moved the queue to the router.
 	heldByChoice := d.partsMs[partRouterHold] > d.ttftMs()/2 && t.strain == metrics.KeptUp
 	if d.beforeFirstToken && (heldByChoice || d.policyDelayMs > max(maxTokenizingMs, d.ttftMs()/2)) {
 		d.limit = limitPolicyDelay
@@ -260,8 +263,9 @@ func (t *causeTester) assignCauses(d *callDelay) {
 	}
 }
 
-// waitsForDecodes reports whether a held call waited for blocks or slots that decoding calls had. Evicted
-// prefixes then took too little of its wait to be the cause. Without prefix caching they cost blocks as well.
+// waitsForDecodes reports whether a queued call waited for KV blocks or sequence slots that decoding calls occupied,
+// while recomputing evicted prefixes took too little of its TTFT to be the cause. A wait for blocks does not count if
+// prefix caching is off, because repeated prefixes then take up blocks as well.
 func (d *callDelay) waitsForDecodes() bool {
 	noRoom := d.limit == limitMaxSeqs || (d.limit == limitKVMemory && !d.rank.pool.NoPrefixCache)
 	return noRoom && d.work.passMs*d.workFraction(d.work.evictedTokens) < repeatFraction*d.ttftMs()
@@ -272,8 +276,8 @@ func (d *callDelay) workFraction(tokens float64) float64 {
 	return tokens / max(1, d.work.computedTokens)
 }
 
-// blockedMs returns how long a call waited before its prefill although its prefill rank had time. That
-// rank's blocks, or those of the decode pool, were then held by calls that had not moved on.
+// blockedMs returns how long a call waited before its prefill, or 0 if its prefill rank was busy. If the rank was not
+// busy, earlier calls still occupied its KV blocks or those of the decode pool.
 func (c *Call) blockedMs() float64 {
 	waitedMs := c.partsMs[partQueue] + c.reservedFirstMs
 	if c.prefillRank.prefills.sumBetween(c.arrivalMs, c.prefillEndMs).passMs >=
@@ -286,25 +290,26 @@ func (c *Call) blockedMs() float64 {
 // afterPrefillMs returns the part of the TTFT of a hand-off that is due to the transfer and the decode pool.
 func (c *Call) afterPrefillMs() float64 {
 	afterMs := c.firstTokenMs - c.prefillEndMs
-	// A hand-off that took no longer than the prefill holds no blocks back, so the prefill rank's own limits did.
+	// The wait before the prefill counts too if it was mainly for decode blocks, or if the hand-off took longer than
+	// the prefill. A faster hand-off ties up no blocks, so the prefill rank's own limits caused the wait.
 	if c.reservedFirstMs > c.partsMs[partQueue] || afterMs > c.prefillEndMs-c.admitMs {
 		afterMs += c.blockedMs()
 	}
 	return afterMs
 }
 
-// hasSlowTransfer tests whether the transfer took most of the time after the prefill, and half of the bound.
+// hasSlowTransfer reports whether the KV transfer took at least half of the time from the prefill's end to the first
+// token, and at least half of the TTFT or of its bound, whichever is lower.
 func (d *callDelay) hasSlowTransfer() bool {
 	if !d.handedOff() || d.rank != d.decodeRank {
 		return false
 	}
 	ms := d.partsMs[partTransfer]
-	return ms >= (d.firstTokenMs-d.prefillEndMs)/2 &&
-		ms >= min(d.limitMs(boundTTFT), d.ttftMs())/2
+	return ms >= (d.firstTokenMs-d.prefillEndMs)/2 && ms >= min(d.limitMs(boundTTFT), d.ttftMs())/2
 }
 
-// missesAlone tests whether the call misses its bound with the fleet to itself. Without a lone run, only calls
-// that had their server to themselves can tell.
+// missesAlone reports whether the call would miss its bound even with the fleet to itself. If its latencies on an idle
+// instance are unknown, the evidence comes from calls that had their server to themselves.
 func (t *causeTester) missesAlone(d *callDelay) bool {
 	const minSoloCalls = 3
 	switch {
@@ -324,8 +329,9 @@ func (t *causeTester) missesAlone(d *callDelay) bool {
 	return d.soloUntil(d.endMs)
 }
 
-// hasSlowStore tests whether loads took half of the TTFT or a third that decided the miss, or whether
-// passes spent half of their prefill on loads or a third on stores.
+// hasSlowStore tests whether a lower cache tier delayed the call, and sets d.tier if loads did. The test holds if the
+// call's KV loads took half of its TTFT, or a third without which it would have met the bound. It also holds if the
+// rank's passes spent half of their prefill time on loads, or a third on stores.
 func (d *callDelay) hasSlowStore() bool {
 	loadsMs := d.partsMs[partKVLoads]
 	decidedMiss := loadsMs >= d.ttftMs()/3 && d.ttftMs()-loadsMs <= d.limitMs(boundTTFT)
@@ -341,8 +347,8 @@ func (d *callDelay) hasSlowStore() bool {
 	return d.work.passMs > 0 && d.rank.pool.StoreMs*d.work.computedTokens >= d.work.passMs/3
 }
 
-// isBurstAt tests whether the arrivals of a second, ten seconds or a minute around a time are twice the mean,
-// and more than four standard deviations of a Poisson process above it.
+// isBurstAt reports whether the arrivals in a second, ten seconds or a minute around atMs exceed twice the mean, and
+// also exceed the mean by more than four standard deviations of a Poisson process.
 func (p *pool) isBurstAt(atMs float64) bool {
 	for _, widthMs := range []float64{1000, 10_000, 60_000} {
 		mean := float64(p.arrivalsPerMs * widthMs)
@@ -356,8 +362,8 @@ func (p *pool) isBurstAt(atMs float64) bool {
 	return false
 }
 
-// hasUnevenLoad tests whether the call's rank held twice the calls of the pool's others, plus 4. Beside idle instances,
-// 4 are enough.
+// hasUnevenLoad reports whether the call found at least 2m + 4 open calls on its rank, where m is the mean of the
+// pool's other ranks. If the pool has idle instances, 4 calls are enough.
 func (d *callDelay) hasUnevenLoad() bool {
 	atMs := d.arrivalMs
 	if d.rank != d.prefillRank {
@@ -373,7 +379,8 @@ func (d *callDelay) hasUnevenLoad() bool {
 		rankCalls >= float64(2*(p.openCalls.loadBefore(atMs).calls-rankCalls)/float64(numOtherRanks))+4
 }
 
-// checkHeldBack tests whether the call mostly queued although its rank had time to spare, and notes the limit.
+// checkHeldBack tests whether the call queued for most of its TTFT although its rank had time to spare. If so, it sets
+// d.limit to the limit that kept the call waiting, if that is known.
 func (t *causeTester) checkHeldBack(d *callDelay) bool {
 	queuedMs, admitMs := d.partsMs[partQueue], d.admitMs
 	// A rank has time to spare if the call's TPOT was at most twice that on an idle instance.
@@ -382,7 +389,7 @@ func (t *causeTester) checkHeldBack(d *callDelay) bool {
 	case !d.handedOff():
 	case d.rank == d.prefillRank:
 		hasSpareTime = d.blockedMs() > 0
-	default: // a decode pool that has no blocks left is too small, whatever its pace
+	default: // a wait for decode blocks does not count: that pool is too small, however fast it decodes
 		queuedMs = d.partsMs[partDecodeQueue]
 		admitMs = d.decodeAdmitMs
 	}
@@ -404,13 +411,12 @@ func (t *causeTester) checkHeldBack(d *callDelay) bool {
 	return true
 }
 
-// wasInterrupted tests whether other prompts took most of the decoding, and the TTFT could have paid for smaller
-// passes.
+// wasInterrupted reports whether other calls' prefills took most of the call's decode time, while its TTFT was at most
+// half of the bound. Smaller prefill chunks could then trade TTFT for TPOT.
 func (t *causeTester) wasInterrupted(d *callDelay) bool {
 	othersMs := d.partsMs[partInterruptions]
 	if t.Live() {
-		othersMs = d.rank.prefills.sumThrough(d.endMs).passMs -
-			d.rank.prefills.sumThrough(d.firstTokenMs).passMs
+		othersMs = d.rank.prefills.sumThrough(d.endMs).passMs - d.rank.prefills.sumThrough(d.firstTokenMs).passMs
 	}
 	return d.ttftMs() <= d.limitMs(boundTTFT)/2 && othersMs > (d.endMs-d.firstTokenMs)/2
 }

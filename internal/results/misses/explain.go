@@ -43,9 +43,9 @@ type Reason struct {
 	Share  float64 `json:"share"` // its fraction of the misses
 	Bucket string  `json:"bucket,omitempty"`
 	Pool   string  `json:"pool,omitempty"`
-	Text   string  `json:"text"` // continues "because"
+	Text   string  `json:"text"` // a clause that follows "because"
 
-	holdsOverall bool // the cause holds for the misses as a whole
+	holdsOverall bool // see [diagnosis.holdsOverall]
 }
 
 // Latencies returns the latencies whose bounds were missed.
@@ -61,7 +61,7 @@ func (e *Explanation) ShareIn(bucket int32, role metrics.Pool) float64 {
 	return e.fractionByPool[poolKey{bucket, role}]
 }
 
-// Has reports whether a cause is among those that were named.
+// Has reports whether Causes lists a cause.
 func (e *Explanation) Has(c Cause) bool {
 	return slices.ContainsFunc(e.Causes, func(r Reason) bool { return r.Cause == c })
 }
@@ -77,7 +77,7 @@ func (delays delayList) withCause(c Cause) delayList {
 	return delays.filter(func(d *callDelay) bool { return slices.Contains(d.causes, c) })
 }
 
-// weightedSum adds up a value over the first delay of each call.
+// weightedSum sums valueOf times the miss's weight. A call with several delays counts once, with its first delay.
 func (delays delayList) weightedSum(valueOf func(*callDelay) float64) (total float64) {
 	for i, d := range delays {
 		if i == 0 || delays[i-1].Miss != d.Miss {
@@ -87,12 +87,12 @@ func (delays delayList) weightedSum(valueOf func(*callDelay) float64) (total flo
 	return total
 }
 
-// weight returns the number of misses that the delays stand for.
+// weight returns the number of misses that the sampled delays represent.
 func (delays delayList) weight() float64 {
 	return delays.weightedSum(func(*callDelay) float64 { return 1 })
 }
 
-// meanWorkFraction returns the mean fraction that some tokens have in the work that delayed the calls.
+// meanWorkFraction returns the weighted mean of [callDelay.workFraction] for one kind of tokens.
 func (delays delayList) meanWorkFraction(tokens func(prefillWork) float64) float64 {
 	if len(delays) == 0 {
 		return 0
@@ -100,7 +100,7 @@ func (delays delayList) meanWorkFraction(tokens func(prefillWork) float64) float
 	return delays.weightedSum(func(d *callDelay) float64 { return d.workFraction(tokens(d.work)) }) / delays.weight()
 }
 
-// mostCommon returns the value that most of the delays have, and the fraction of the calls that have it.
+// mostCommon returns the value with the largest weight among the delays, and the fraction of the calls that have it.
 func mostCommon[T comparable](delays delayList, valueOf func(*callDelay) T) (value T, maxFraction float64) {
 	seen := map[T]bool{}
 	for _, d := range delays {
@@ -109,8 +109,9 @@ func mostCommon[T comparable](delays delayList, valueOf func(*callDelay) T) (val
 			continue
 		}
 		seen[v] = true
-		if fraction := delays.filter(func(o *callDelay) bool { return valueOf(o) == v }).weight() /
-			delays.weight(); fraction > maxFraction {
+		if fraction := delays.filter(func(o *callDelay) bool {
+			return valueOf(o) == v
+		}).weight() / delays.weight(); fraction > maxFraction {
 			value = v
 			maxFraction = fraction
 		}
@@ -129,8 +130,8 @@ func longPromptTokens(w prefillWork) float64 { return w.longPromptTokens }
 const (
 	mainFraction    = 0.5
 	furtherFraction = 0.2
-	// symptomFraction is higher: a test fails for some of the misses that have its cause, and these then show only a
-	// symptom.
+	// symptomFraction replaces furtherFraction for causes that are often mere symptoms. It is higher because the test
+	// for the real cause overlooks some misses, which then show only the symptom.
 	symptomFraction = 1.0 / 3
 	maxCauses       = 3
 )
@@ -144,7 +145,8 @@ type diagnosis struct {
 	evidence       map[Cause]float64
 }
 
-// Explain names the causes of the misses. sample is the result of [Run.Misses]. It may be called once.
+// Explain names the causes of the misses in sample, which is the result of [Run.Misses]. Call Explain only once for a
+// run.
 func (r *Run) Explain(sample []*Miss) *Explanation {
 	counts, ofTasks := r.decidingCounts()
 	result := &Explanation{
@@ -182,8 +184,7 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 		for _, p := range r.fleet.pools {
 			result.fractionByPool[p.poolKey] = diag.delays.filter(func(d *callDelay) bool {
 				return poolOf(d) == p
-			}).
-				weight() / float64(max(1, counts.numMissed-counts.numLost))
+			}).weight() / float64(max(1, counts.numMissed-counts.numLost))
 		}
 	}
 
@@ -192,21 +193,19 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 	if name, c := r.lowestClass(); c.numMissed > 0 {
 		result.Lowest = new(min(counts.attainment(), c.attainment()))
 		result.Text += fmt.Sprintf(" The lowest class, %s, has an SLO attainment of %s: %s of its %s missed.",
-			metrics.ClassName(name),
-			human.Attainment(c.attainment()),
-			human.Count(float64(c.numMissed)),
-			human.Counted(c.total, "request"))
+			metrics.ClassName(name), human.Attainment(c.attainment()),
+			human.Count(float64(c.numMissed)), human.Counted(c.total, "request"))
 	}
 	return result
 }
 
 func (diag *diagnosis) missFraction(delays delayList) float64 {
-	const precision = 1e9 // so that sums of weights reach the thresholds that they equal
+	const precision = 1e9 // rounding keeps a sum of weights from falling just short of a threshold
 	return math.Round(precision*(delays.weight()/float64(diag.numMissed))) / precision
 }
 
-// holdsOverall reports whether a cause holds for half of the misses. A cause that is about a fraction of the work also
-// holds if the mean over the misses reaches that fraction.
+// holdsOverall reports whether a cause holds for at least half of the misses. Long prompts and the two cache causes
+// also hold if their mean fraction of the prefill work, over all misses, reaches the test's threshold.
 func (diag *diagnosis) holdsOverall(c Cause) bool {
 	if diag.evidence[c] >= mainFraction {
 		return true
@@ -224,9 +223,9 @@ func (diag *diagnosis) holdsOverall(c Cause) bool {
 	return false
 }
 
-// mainCause returns the first cause that holds. If none does, it is the one that explains most, which is
-// the load unless other causes together explain more. Idle instances come before bursts and caches, because
-// the other instances then have too little time and memory.
+// mainCause returns the cause of highest priority that holds overall. If none does, it returns the cause that holds for
+// the most misses, which may be Load. If half of the misses were crowded while instances were idle, Uneven comes before
+// bursts and caches, because crowding leaves the other instances too little time and memory.
 func (diag *diagnosis) mainCause() Cause {
 	// The last cause, Load, is the fallback.
 	specific := causesByPriority[:len(causesByPriority)-1]
@@ -237,33 +236,33 @@ func (diag *diagnosis) mainCause() Cause {
 		return specific[i]
 	}
 
-	strongest := slices.MaxFunc(specific, func(a, b Cause) int {
-		return cmp.Compare(diag.evidence[a], diag.evidence[b])
-	})
+	strongest := slices.MaxFunc(specific, func(a, b Cause) int { return cmp.Compare(diag.evidence[a], diag.evidence[b]) })
 	if diag.evidence[Load] < mainFraction && diag.evidence[strongest] >= diag.evidence[Load] {
 		return strongest
 	}
 	return Load
 }
 
-// isIndependent reports whether a cause that holds for the same misses as the first one is no mere effect of it.
+// isIndependent reports whether c, which holds for the same misses as mainCause, is more than an effect of mainCause.
 func (diag *diagnosis) isIndependent(c, mainCause Cause) bool {
 	switch c {
 	case SlowTransfer, SlowStore, LongPrompts, Burst, CacheTooSmall, CacheElsewhere:
 		return true
-	case Uneven: // a fault or a long prompt makes calls pile up under any router, and a cache that overflows does so at times
+	case Uneven:
+		// A fault or a long prompt makes calls pile up under any router. An overflowing cache does so only at times, so
+		// the test must hold for nearly all misses.
 		const nearlyAll = 0.8
 		return mainCause != Fault && mainCause != LongPrompts && diag.evidence[c] >= nearlyAll
-	case HeldBack: // any backlog meets the token budget
+	case HeldBack: // the token budget does not count, because any backlog exhausts it
 		limit, _ := mostCommon(diag.delays.withCause(c), limitOf)
 		return limit == limitMaxSeqs
 	}
 	return false
 }
 
-// reasons returns the main cause, then those of the misses that it leaves unexplained, and then independent
-// ones that hold for the same misses. They are ranked by their fraction of the misses, after a main cause that holds
-// for half.
+// reasons fills in the evidence and returns up to maxCauses causes: the main cause, causes of the misses that it leaves
+// unexplained, and independent causes of the same misses. They are sorted by their fraction of the misses, except that
+// a main cause that holds overall stays first.
 func (diag *diagnosis) reasons() []Reason {
 	for _, c := range causesByPriority {
 		diag.evidence[c] = diag.missFraction(diag.delays.withCause(c))
@@ -311,8 +310,8 @@ func (diag *diagnosis) reasons() []Reason {
 
 func isCache(c Cause) bool { return c == CacheTooSmall || c == CacheElsewhere }
 
-// takeCause returns the reason of the delays that have a cause, and the other delays. The load of each pool is a cause
-// of its own.
+// takeCause builds a Reason from the candidates that have cause c, and returns it with the remaining candidates. For
+// Load it takes the delays of one pool only, because each pool's load is a separate cause.
 func (diag *diagnosis) takeCause(c Cause, candidates delayList) (Reason, delayList) {
 	if c == Lost {
 		return Reason{

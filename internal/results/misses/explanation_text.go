@@ -68,7 +68,7 @@ var limitTexts = [numQueueLimits]string{
 	limitKVMemory:    "a full KV cache",
 }
 
-// causeText describes a cause from the delays that have it. mainPool is their pool, or nil.
+// causeText describes a cause from the delays that have it. mainPool is the pool of most of the delays, or nil.
 func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *pool) string {
 	where := ""
 	if reason.location() != "" {
@@ -114,7 +114,8 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 		return "another instance" + where + " had their prefix cached: " + repeated
 	case Uneven:
 		if mainPool != nil && mainPool.numIdle > 0 {
-			return "the router" + where + " left " + human.Plural(mainPool.numIdle, "instance") + " idle and crowded the others"
+			return "the router" + where + " left " +
+				human.Plural(mainPool.numIdle, "instance") + " idle and crowded the others"
 		}
 		return "the router" + where + " sent them to an instance that held more than twice the requests of the others"
 	case HeldBack:
@@ -131,7 +132,9 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 	if diag.Logged() {
 		return "they were delayed by something that the log does not show, such as a queue or a stall"
 	}
-	if unseen, _ := mostCommon(delays, func(d *callDelay) bool { return d.beforeFirstToken && d.partsMs[partUnreported] > 0 }); unseen {
+	if unseen, _ := mostCommon(delays, func(d *callDelay) bool {
+		return d.beforeFirstToken && d.partsMs[partUnreported] > 0
+	}); unseen {
 		return "they were delayed by something that the replay does not show, such as a queue or a stall"
 	}
 
@@ -144,8 +147,8 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 	return cmp.Or(reason.location(), "the fleet") + " is too small for the load"
 }
 
-// arrivedBeforeScaleUp reports whether most of the delayed calls arrived while a growing pool, which may be nil, was
-// below its largest size.
+// arrivedBeforeScaleUp reports whether most of the delayed calls arrived while an autoscaled pool was below its peak
+// size. p may be nil.
 func (diag *diagnosis) arrivedBeforeScaleUp(delays delayList, p *pool) bool {
 	grew := p != nil && p.fixedSize == 0 && diag.Summary.Scaling.Started > 0
 	if !grew {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// faultPeriod is a time during which an instance was at fault, or its backlog was worked off.
+// faultPeriod is a time during which an instance had a fault, or the fleet was clearing the resulting backlog.
 type faultPeriod struct{ fromMs, toMs float64 }
 
 // aftermathMs is how long a fault counts after its end.
@@ -69,10 +69,10 @@ func (r *Run) faultsMatter(isMiss func(*Call) bool) bool {
 	return during.numMissed*outside.total >= 3*outside.numMissed*during.total
 }
 
-// faultText names the faults of the run. in says where they delayed calls.
+// faultText describes the run's faults. where is a phrase such as " in the decode pool", or "".
 func (r *Run) faultText(where string) string {
 	f := r.Summary.Faults
-	// The words name the kind of fault only if the run had nothing but crashes, or nothing but hangs.
+	// Name the kind of fault only if the run had nothing but crashes, or nothing but hangs.
 	switch {
 	case f == nil || f.Slowdowns+f.Restarts > 0 || (f.Crashes > 0 && f.Hangs > 0):
 		return "an instance" + where + " had failed, slowed down or was restarting"
@@ -89,7 +89,8 @@ func instancesText(n int) string {
 	return human.Plural(n, "instance")
 }
 
-// followsPermanentFault reports whether most of some delays came after a fault from which the fleet never recovered.
+// followsPermanentFault reports whether most of the delayed calls ended after a fault from which the fleet never
+// recovered, and no new instance was started.
 func (r *Run) followsPermanentFault(delays delayList) bool {
 	if len(r.faults) == 0 || r.Summary.Scaling == nil || r.Summary.Scaling.Started > 0 {
 		return false

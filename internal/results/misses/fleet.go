@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// poolKey identifies a pool.
 type poolKey struct {
 	bucket int32
 	role   metrics.Pool
@@ -18,8 +17,8 @@ type poolKey struct {
 // Limits are the settings of a pool's ranks that tell causes apart. Zero values are unknown.
 type Limits struct {
 	MaxSeqs, KVTokens int
-	StoreMs           float64 // for which a pass waits to store each prompt token
-	LoadMs            float64 // for which a pass may wait to load each block from the host memory
+	StoreMs           float64 // the time that a pass waits to store each prompt token
+	LoadMs            float64 // the time that a pass may wait to load each block from host memory
 	NoPrefixCache     bool
 }
 
@@ -28,12 +27,12 @@ type pool struct {
 	poolKey
 	Limits
 	ranks     []*rank
-	fixedSize int // ranks, with those that got no call; 0 if the number changed
+	fixedSize int // the number of ranks, even unused ones; 0 if it changed during the run
 	numIdle   int // instances that the router left out, if they are a tenth of the pool or more
 	openCalls callSpans
 
 	longPromptThreshold int32     // prompts above this length are unusually long
-	arrivalsMs          []float64 // in order
+	arrivalsMs          []float64 // sorted
 	arrivalsPerMs       float64   // the mean
 }
 
@@ -48,7 +47,9 @@ type rank struct {
 // prefillWork sums up the prefills of some calls.
 type prefillWork struct {
 	computedTokens, evictedTokens, elsewhereTokens, longPromptTokens float64
-	passMs, loadMs                                                   float64 // time in forward passes: the total, and the part spent waiting for KV loads
+
+	// passMs is the time in forward passes, of which loadMs was spent waiting for KV loads.
+	passMs, loadMs float64
 }
 
 //lint:ignore U1000 a type parameter calls it, which staticcheck does not see
@@ -63,14 +64,15 @@ func (w prefillWork) plus(o prefillWork, sign float64) prefillWork {
 	}
 }
 
-// callLoad sums up calls.
+// callLoad is a number of calls and the sum of their tokens.
 type callLoad struct{ calls, tokens float64 }
 
 func (l callLoad) plus(o callLoad, sign float64) callLoad {
 	return callLoad{l.calls + float64(sign*o.calls), l.tokens + float64(sign*o.tokens)}
 }
 
-// timeSeries holds amounts by time. After accumulate, each is the sum up to it.
+// timeSeries holds amounts with their times. The method accumulate sorts them and turns them into running totals, which
+// the other methods require.
 type timeSeries[T interface{ plus(T, float64) T }] []timedAmount[T]
 
 type timedAmount[T any] struct {
@@ -79,9 +81,7 @@ type timedAmount[T any] struct {
 }
 
 func (s timeSeries[T]) accumulate() {
-	slices.SortStableFunc(s, func(a, b timedAmount[T]) int {
-		return cmp.Compare(a.atMs, b.atMs)
-	})
+	slices.SortStableFunc(s, func(a, b timedAmount[T]) int { return cmp.Compare(a.atMs, b.atMs) })
 	for i := 1; i < len(s); i++ {
 		s[i].amount = s[i].amount.plus(s[i-1].amount, 1)
 	}
@@ -101,7 +101,7 @@ func (s timeSeries[T]) sumBetween(fromMs, toMs float64) T {
 
 func justBefore(ms float64) float64 { return math.Nextafter(ms, math.Inf(-1)) }
 
-// callSpans holds the periods for which calls were somewhere.
+// callSpans records when calls entered and left a pool, a rank or a rank's running batch.
 type callSpans struct{ starts, ends timeSeries[callLoad] }
 
 func (s *callSpans) add(fromMs, toMs float64, tokens int32) {
@@ -115,12 +115,12 @@ func (s *callSpans) accumulate() {
 	s.ends.accumulate()
 }
 
-// loadDuring sums the calls that were there at some time of a period.
+// loadDuring sums the calls whose spans overlap a period.
 func (s *callSpans) loadDuring(fromMs, toMs float64) callLoad {
 	return s.starts.sumThrough(toMs).plus(s.ends.sumThrough(fromMs), -1)
 }
 
-// loadBefore sums the calls that were there just before a time.
+// loadBefore sums the calls whose spans include the moment just before atMs.
 func (s *callSpans) loadBefore(atMs float64) callLoad {
 	return s.loadDuring(justBefore(atMs), justBefore(atMs))
 }
@@ -160,7 +160,8 @@ func (f *fleet) ensureRank(poolID poolKey, instance, number int32) *rank {
 	return created
 }
 
-// SetLimits gives the limits of one pool.
+// SetLimits sets the limits of one pool. If LoadMs is set, it also reassigns the prefill time in which the pool's calls
+// waited for loads from host memory.
 func (r *Run) SetLimits(bucket int32, role metrics.Pool, l Limits) {
 	p := r.fleet.ensurePool(poolKey{bucket, role})
 	p.Limits = l
@@ -205,7 +206,7 @@ func (r *Run) buildTimeSeries() {
 	}
 }
 
-// addToRanks adds the call to the records of its ranks.
+// addToRanks adds the call's spans and its prefill work to the time series of its ranks and pools.
 func (c *Call) addToRanks() {
 	addStay := func(k *rank, fromMs, admitMs, toMs float64) {
 		k.pool.openCalls.add(fromMs, toMs, c.Input)
@@ -243,7 +244,7 @@ func (p *pool) measureRate(window *metrics.Measurement) {
 	p.arrivalsPerMs = p.countArrivals(justBefore(fromMs), toMs) / max(1, toMs-fromMs)
 }
 
-// countArrivals counts the arrivals after one time and up to another.
+// countArrivals counts the arrivals in (fromMs, toMs].
 func (p *pool) countArrivals(fromMs, toMs float64) float64 {
 	through := func(ms float64) int {
 		return sort.Search(len(p.arrivalsMs), func(i int) bool { return p.arrivalsMs[i] > ms })
@@ -251,8 +252,9 @@ func (p *pool) countArrivals(fromMs, toMs float64) float64 {
 	return float64(through(toMs) - through(fromMs))
 }
 
-// sizeOf returns the ranks of a pool, and its idle instances: those with less than a tenth of the busiest one's
-// requests. Both are 0 if instances came and went. None counts as idle if a fault may have kept it from serving.
+// sizeOf returns a pool's numbers of ranks and of idle instances. An instance is idle if it served less than a tenth of
+// the busiest instance's requests. Both numbers are 0 if the fleet scaled. No instance counts as idle if the run had a
+// fault, which may have kept it from serving.
 func (r *Run) sizeOf(p *pool) (ranks, idle int) {
 	s := &r.Summary
 	if s.Scaling != nil && s.Scaling.Started+s.Scaling.Stopped > 0 {
@@ -297,7 +299,8 @@ func (p *pool) peakSize() (n int) {
 	return n
 }
 
-// sizeAt returns the ranks of the pool at a time. If their number changed, a rank counts from its first call to its last.
+// sizeAt returns the pool's number of ranks at a time. If the fleet scaled, a rank counts from its first call to its
+// last.
 func (p *pool) sizeAt(atMs float64) (n int) {
 	if p.fixedSize > 0 {
 		return p.fixedSize

@@ -41,7 +41,7 @@ const (
 	partInterruptions
 	partRecomputeLater
 
-	partTools // these two belong to tasks
+	partTools // partTools and partPauses belong to tasks, not to calls
 	partPauses
 	partCount
 )
@@ -99,14 +99,13 @@ func (s *timeSplitter) assign(p latencyPart, ms float64) {
 	s.leftMs -= ms
 }
 
-// splitLatency splits the latency of a completed call.
+// splitLatency divides the E2E of a completed call into its parts.
 func splitLatency(row *rundir.Record) (times partTimes) {
 	firstMs := optional.IfNaN(row.FirstMs, row.EndMs)
 	beforeFirstToken := timeSplitter{&times, firstMs - row.ArrivalMs}
 	afterFirstToken := timeSplitter{&times, optional.IfNaN(row.LastMs, row.EndMs) - firstMs}
 
-	// Split the decode phase before the TTFT, which gets only the recomputation that does not fit after the first
-	// token.
+	// Split the time after the first token first. The TTFT then gets only the recomputation that did not fit there.
 	if row.Split.Present && !math.IsNaN(row.Split.DecodeMs) {
 		afterFirstToken.assign(partDecode, row.Split.DecodeMs)
 		afterFirstToken.assign(partRecomputeLater, row.Split.RecomputeMs)
@@ -179,8 +178,8 @@ func reservedFirstMs(row *rundir.Record) float64 {
 	return 0
 }
 
-// moveLoadOutOfPrefill moves the time of a load from the call's prefill to its loads, if the passes waited for it: they
-// take the longer of their compute time and their loads.
+// moveLoadOutOfPrefill reassigns up to loadMs from the call's prefill to its KV loads, unless computation hid the load.
+// A pass takes the longer of its compute time and its load time.
 func (c *Call) moveLoadOutOfPrefill(loadMs float64) {
 	t := &c.partsMs
 	hiddenByCompute := loadMs < 0.9*t[partOwnPrefill]
@@ -206,7 +205,8 @@ func (t *partTimes) add(other *partTimes, first, end latencyPart, factor float64
 	}
 }
 
-// partsWithRepeatedPrefill returns the call's times with its own prefill split by tokens into new and repeated.
+// partsWithRepeatedPrefill returns a copy of the call's parts in which the prefill of repeated tokens has moved from
+// partOwnPrefill to partMissedCache, in proportion to the tokens.
 func (c *Call) partsWithRepeatedPrefill() *partTimes {
 	t := c.partsMs
 	t[partMissedCache] = float64(t[partOwnPrefill] * (float64(c.evictedTokens+c.elsewhereTokens) / c.computedTokens()))
@@ -214,7 +214,7 @@ func (c *Call) partsWithRepeatedPrefill() *partTimes {
 	return &t
 }
 
-// Latency divides one latency of the calls or tasks that missed its bound.
+// Latency is the breakdown of one latency, averaged over the calls or tasks that missed its bound.
 type Latency struct {
 	Missed int64   `json:"missed"`
 	MeanMs float64 `json:"mean_ms"`
@@ -224,7 +224,7 @@ type Latency struct {
 	unit    string // request or task
 }
 
-// Part is the mean time of one part.
+// Part is the mean time of one part of a latency. Words is the sentence that describes the part to the user.
 type Part struct {
 	Key, Words string
 	Ms         float64
@@ -246,7 +246,8 @@ func (parts Parts) MarshalJSON() ([]byte, error) {
 	return object.MarshalJSON()
 }
 
-// meanParts turns the sum of n times into the mean of each part.
+// meanParts turns times that were summed over n calls or tasks into means, the longest first. Parts with the same key
+// are merged.
 func (t *partTimes) meanParts(n int64) (parts Parts, totalMs float64) {
 	const minMs = 1e-6 // times are whole nanoseconds
 	for p, sum := range t {
@@ -277,7 +278,7 @@ func (t *partTimes) partsOf(b latencyBound, gaps float64) (parts partTimes) {
 
 var boundNames = [numBounds]string{"TTFT", "TPOT", "E2E"}
 
-// latencyBreakdown divides a latency of the calls that missed its bound.
+// latencyBreakdown returns the mean parts of a latency, over the calls that missed its bound.
 func (r *Run) latencyBreakdown(b latencyBound) *Latency {
 	latency := &Latency{unit: "request"}
 	var sum partTimes
@@ -310,7 +311,7 @@ func (r *Run) latencyBreakdown(b latencyBound) *Latency {
 	return latency
 }
 
-// Lines returns a heading and a line for each part that shows, or nothing if there was no miss.
+// Lines returns a heading and a line for each part that is not negligible, or nil if there was no miss.
 func (l *Latency) Lines() []string {
 	if l == nil || l.Missed == 0 {
 		return nil
@@ -320,7 +321,7 @@ func (l *Latency) Lines() []string {
 	return append([]string{heading}, l.Parts.lines(l.MeanMs)...)
 }
 
-// TimeColumns is the width of the time in the line of a part.
+// TimeColumns is the number of screen columns before the description in a part's line.
 const TimeColumns = 12
 
 func (parts Parts) lines(totalMs float64) (lines []string) {
@@ -333,7 +334,7 @@ func (parts Parts) lines(totalMs float64) (lines []string) {
 	return lines
 }
 
-// OfRequest returns the lines that divide the TTFT and the TPOT of one completed request.
+// OfRequest returns the lines that break down the TTFT and the TPOT of one completed request.
 func OfRequest(r *rundir.Record) (ttftLines, tpotLines []string) {
 	t := splitLatency(r)
 	lines := func(b latencyBound) []string {

@@ -13,16 +13,15 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// Played returns the run's trace t with the copies that the run made of its tasks. It needs no simulation.
+// Played returns the trace t as the run played it, including the copies of tasks that scaling or repeating added. It
+// needs no simulation.
 func (r *Run) Played(t trace.Trace) (_ trace.Trace, err error) {
 	if s := r.Summary.Tasks; s != nil && s.Profile != nil {
 		return r.repeatedTasks(t, s.Profile.Users > 0)
 	}
 
 	var stored struct{ Arrival workload.Settings }
-	if r.Live() ||
-		json.Unmarshal(r.Info.Config, &stored) != nil ||
-		stored.Arrival.Scale == nil {
+	if r.Live() || json.Unmarshal(r.Info.Config, &stored) != nil || stored.Arrival.Scale == nil {
 		return t, nil
 	}
 
@@ -33,7 +32,8 @@ func (r *Run) Played(t trace.Trace) (_ trace.Trace, err error) {
 	return workload.Scaled(t, stored.Arrival, workload.Limits{}, r.Info.Seed)
 }
 
-// repeatedTasks returns those tasks of the repeated trace that the run's calls name.
+// repeatedTasks returns the first round of a repeated trace, and the tasks of later rounds that have a completed call
+// in the run.
 func (r *Run) repeatedTasks(t trace.Trace, joinsSessions bool) (_ trace.Trace, err error) {
 	if joinsSessions {
 		t, err = transform.JoinSessions(t)
@@ -64,7 +64,8 @@ func (r *Run) repeatedTasks(t trace.Trace, joinsSessions bool) (_ trace.Trace, e
 	}, nil
 }
 
-// positionsIn lists the arguments of [transform.Pool.Repeated] that give the run's tasks, and the whole first round.
+// positionsIn lists the positions, for [transform.Pool.Repeated], of the whole first round and of the run's tasks in
+// later rounds.
 func (r *Run) positionsIn(pool *transform.Pool) (positions []int) {
 	indexByID := map[string]int{}
 	for i := range pool.Len() {

@@ -39,20 +39,24 @@ type Call struct {
 	Input, Output int32
 	Images        *metrics.Images // nil without images
 
-	class                          string
-	cachedTokens                   int32     // −1 if a server did not say
-	evictedTokens, elsewhereTokens int32     // computed tokens that its own rank, or only another one, had computed before
-	loadTier                       tier.Tier // the tier from which it waited longest for blocks
-	hostBlocks                     int32     // came through the host memory
-	inPassLoadMs                   float64   // the part of its loads for which its passes waited
+	class        string
+	cachedTokens int32 // −1 if a server did not say
+
+	// These count prompt tokens that the call computed again. Its own rank had computed evictedTokens before, and only
+	// other ranks had computed elsewhereTokens.
+	evictedTokens, elsewhereTokens int32
+
+	loadTier     tier.Tier // the tier from which it waited longest for blocks
+	hostBlocks   int32     // blocks that were loaded from or through host memory
+	inPassLoadMs float64   // KV load time for which its forward passes waited
 
 	prefillRank, decodeRank *rank // they differ only with a hand-off
 
 	arrivalMs, firstTokenMs, endMs float64
-	admitMs, prefillEndMs          float64 // from its admission until its prompt was computed
+	admitMs, prefillEndMs          float64 // the start and the end of its prefill
 	decodeAdmitMs                  float64
 	reservedFirstMs                float64 // its wait for a decode rank's blocks before the prefill
-	policyDelayMs                  float64 // for which a policy program held it back, with its tokenizing
+	policyDelayMs                  float64 // the delay that a policy program added, including tokenization
 	partsMs                        partTimes
 
 	isMeasured, lostInstance bool
@@ -66,6 +70,7 @@ func (c *Call) Reusable() int32 { return max(c.cachedTokens, 0) + c.evictedToken
 func (c *Call) computedTokens() float64 {
 	return float64(max(1, c.Input-max(c.cachedTokens, 0)))
 }
+
 func (c *Call) ttftMs() float64       { return c.firstTokenMs - c.arrivalMs }
 func (c *Call) numTokenGaps() float64 { return float64(max(1, c.Output-1)) }
 func (c *Call) tpotMs() float64       { return (c.endMs - c.firstTokenMs) / c.numTokenGaps() }
@@ -75,8 +80,8 @@ func (c *Call) handedOff() bool       { return c.prefillRank != c.decodeRank }
 // Run is a run folder, checked against a target.
 type Run struct {
 	*rundir.Run
-	// Target is the caller's, or else the run's. Without either, it bounds TTFT by [tailOf], or E2E
-	// if no TTFT was measured.
+	// Target is the caller's SLO, or else the run's. If neither has one, a target is assumed: the bound is the run's
+	// own tail TTFT (see [tailOf]), or its tail E2E if no TTFT was measured.
 	Target *metrics.SLA
 
 	targetIsAssumed   bool    // nobody gave a target
@@ -86,7 +91,7 @@ type Run struct {
 	fleet             fleet
 	faults            []faultPeriod
 	tasks             *taskOutcomes  // nil unless tasks have bounds
-	strain            metrics.Strain // under Target, also if that is assumed
+	strain            metrics.Strain // how the fleet coped under Target, even an assumed one
 }
 
 // Read loads a run. target may be nil.
@@ -117,7 +122,8 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 		return nil, err
 	}
 
-	// The stored summary judged the queues by the run's own SLO. Only the caller's target replaces that summary.
+	// The stored summary assessed the queues under the run's own SLO, so reassess them under any other target. An
+	// assumed target affects only the strain, while the caller's target also changes the summary.
 	underTarget := r.Summary
 	if target != nil || r.targetIsAssumed {
 		queues.Restate(&underTarget)
@@ -139,7 +145,8 @@ func tailOf(d metrics.Distribution, name string) (*float64, string) {
 	return &d.P99, "p99 of " + name
 }
 
-// Assumed reports whether nobody gave a target.
+// Assumed reports whether Target was derived from the run's latencies, because neither the caller nor the run had an
+// SLO.
 func (r *Run) Assumed() bool { return r.targetIsAssumed }
 
 // Live reports whether the run was measured on servers.
@@ -174,11 +181,8 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 	for numRows := int64(0); ; numRows++ {
 		switch err := rows.Next(&row); {
 		case err == io.EOF && numRows != r.Summary.Accounting.Offered-runs.NumWithoutRow(&r.Info):
-			return runs.RequestCountError(
-				filepath.Join(r.Dir, rundir.RequestsFile),
-				numRows,
-				r.Summary.Accounting.Offered,
-			)
+			return runs.RequestCountError(filepath.Join(r.Dir, rundir.RequestsFile),
+				numRows, r.Summary.Accounting.Offered)
 		case err == io.EOF:
 			return nil
 		case err != nil:
@@ -202,14 +206,14 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		c.checkSLO(&row, &window)
 
 		// A log's row with neither a first nor a last token has no latency to check.
-		c.isMeasured = c.isMeasured &&
-			!(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
+		c.isMeasured = c.isMeasured && !(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
 		r.calls = append(r.calls, c)
 	}
 }
 
-// checkableBounds returns the bounds that a log's row can be checked against, although it lacks its first or last
-// token. A whole latency within a bound on TTFT or TPOT shows that bound to be met.
+// checkableBounds drops the bounds that a log's row cannot be checked against, because it lacks the time of its first
+// or last token. It counts the row in numUnchecked, unless the row's E2E is short enough to prove that the dropped
+// bounds were met.
 func (r *Run) checkableBounds(slo metrics.SLA, row *rundir.Record) *metrics.SLA {
 	drop := func(bound **float64, atMostMs float64) (undecided bool) {
 		undecided = *bound != nil && !(atMostMs <= **bound)
@@ -226,7 +230,7 @@ func (r *Run) checkableBounds(slo metrics.SLA, row *rundir.Record) *metrics.SLA 
 	return &slo
 }
 
-// Unjudged counts the requests of a log that lack the time for one of their bounds.
+// Unjudged counts the requests of a log that lack a timestamp needed to check one of their bounds.
 func (r *Run) Unjudged() int { return r.numUnchecked }
 
 func (r *Run) newCall(row *rundir.Record) *Call {
@@ -273,11 +277,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 
 	call.prefillEndMs = call.firstTokenMs
 	call.decodeAdmitMs = call.admitMs
-	call.decodeRank = r.fleet.ensureRank(
-		poolKey{call.Bucket, row.Pool()},
-		row.Instance,
-		row.Rank,
-	)
+	call.decodeRank = r.fleet.ensureRank(poolKey{call.Bucket, row.Pool()}, row.Instance, row.Rank)
 	call.prefillRank = call.decodeRank
 	if h := row.Handoff; h != nil {
 		call.prefillRank = r.fleet.ensureRank(poolKey{call.Bucket, metrics.PrefillPool}, h.PrefillInstance, h.PrefillRank)
@@ -288,7 +288,8 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 	return call
 }
 
-// checkSLO checks a call against its bounds as the summary does. One that was cut short counts as lost.
+// checkSLO sets isMeasured and missedBounds by the same rules as the summary. A call that was cut short is left out
+// here, because [countMisses] counts it as lost.
 func (c *Call) checkSLO(row *rundir.Record, window *metrics.Measurement) {
 	c.isMeasured = window.Contains(row.EndMs) && row.Reason != metrics.ContextClipped
 	slo := *c.slo
@@ -307,10 +308,7 @@ func (c *Call) checkSLO(row *rundir.Record, window *metrics.Measurement) {
 
 // limitMs returns one of the call's bounds, or +Inf.
 func (c *Call) limitMs(b latencyBound) float64 {
-	return *cmp.Or(
-		[numBounds]*float64{c.slo.TTFTMs, c.slo.ITLMs, c.slo.E2EMs}[b],
-		new(math.Inf(1)),
-	)
+	return *cmp.Or([numBounds]*float64{c.slo.TTFTMs, c.slo.ITLMs, c.slo.E2EMs}[b], new(math.Inf(1)))
 }
 
 // missCounts counts the measured calls or tasks, and those that missed. numMissed includes numLost.
@@ -320,7 +318,7 @@ func (c missCounts) attainment() float64 { return float64(c.total-c.numMissed) /
 
 func (r *Run) countCalls() missCounts { return countMisses(r.calls, r.measurement()) }
 
-// countMisses counts some completed calls, and the lost ones of their measurement.
+// countMisses counts the given completed calls, and adds the lost and clipped calls of m as misses.
 func countMisses(calls []*Call, m metrics.Measurement) missCounts {
 	lost := m.Lost + m.Clipped
 	n := missCounts{total: lost, numMissed: lost, numLost: lost}
@@ -335,15 +333,14 @@ func countMisses(calls []*Call, m metrics.Measurement) missCounts {
 	return n
 }
 
-// lowestClass returns the class with the lowest attainment. Its count is zero unless classes have their own targets.
+// lowestClass returns the class with the lowest attainment. It returns zero counts unless classes have their own
+// targets.
 func (r *Run) lowestClass() (name string, lowest missCounts) {
 	if r.Target.OwnTargets() == nil {
 		return "", missCounts{}
 	}
 	for _, class := range r.Summary.PerClass {
-		classCalls := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool {
-			return c.class != class.Name
-		})
+		classCalls := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool { return c.class != class.Name })
 		if n := countMisses(classCalls, class.Measured); lowest.total == 0 || n.attainment() < lowest.attainment() {
 			name, lowest = class.Name, n
 		}
@@ -354,7 +351,9 @@ func (r *Run) lowestClass() (name string, lowest missCounts) {
 // AnyMissed reports whether a call missed the target.
 func (r *Run) AnyMissed() bool { return r.countCalls().numMissed > 0 }
 
-// decidingCounts returns the counts that decide the attainment: those of the calls, or of the tasks if theirs is lower.
+// decidingCounts returns the counts that decide the attainment. These are the tasks' counts if their attainment is
+// lower, if no call was measured, or if only tasks have bounds and no call missed. Otherwise they are the calls'
+// counts.
 func (r *Run) decidingCounts() (n missCounts, ofTasks bool) {
 	n = r.countCalls()
 	t := r.tasks

@@ -15,11 +15,14 @@ import (
 
 // lateTask is a task that completed, but too late.
 type lateTask struct {
-	limitMs            float64 // its bound on the makespan; +Inf if only its slowdown has one
-	inModelMs          float64
-	toolsMs, pausesMs  float64
-	callsMs            float64 // the sum of its calls' E2E, which may overlap
-	sampledMs, aloneMs float64 // the E2E of its calls that were run alone: in the run, and alone
+	limitMs           float64 // the bound on its makespan; +Inf if only the slowdown is bounded
+	inModelMs         float64
+	toolsMs, pausesMs float64
+	callsMs           float64 // the sum of its calls' E2E, which may overlap
+
+	// sampledMs sums the E2E in the run of the task's sampled calls that were also simulated on an idle instance.
+	// aloneMs sums their E2E on that instance.
+	sampledMs, aloneMs float64
 }
 
 // taskOutcomes says how the tasks of a run did against their bounds.
@@ -32,8 +35,8 @@ type taskOutcomes struct {
 var taskColumns = runs.Columns{Texts: []string{"task_id", "status", "resumed"},
 	Numbers: []string{"start_ms", "makespan_ms", "in_model_ms", "in_tools_ms", "waiting_ms"}}
 
-// JudgeTasks checks the tasks that started inside the window against the target's bounds for tasks, if it has
-// any. aloneMs returns the makespan of a task alone. If it is nil, a bound on the slowdown is left out.
+// JudgeTasks checks the tasks that started inside the window against the target's bounds for tasks, if it has any.
+// aloneMs returns a task's makespan on an idle fleet. If aloneMs is nil, a bound on the slowdown is ignored.
 func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	if !r.Target.BoundsTasks() {
 		return nil
@@ -52,8 +55,7 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 	waiting := rows.Numbers("waiting_ms")
 
 	for i, makespanMs := range rows.Numbers("makespan_ms") {
-		if table.NormalizeBool(rows.Texts("resumed").At(i)) == "true" ||
-			!r.startsInside(starts[i]) {
+		if table.NormalizeBool(rows.Texts("resumed").At(i)) == "true" || !r.startsInside(starts[i]) {
 			continue
 		}
 
@@ -93,7 +95,8 @@ func (r *Run) startsInside(startMs float64) bool {
 	return runs.StartsInside(r.measurement(), r.Summary.Tasks, startMs)
 }
 
-// makespanBreakdown divides the time of the late tasks. Calls that overlap share their time.
+// makespanBreakdown returns the mean parts of the late tasks' makespans, or nil if tasks were not checked. Calls may
+// overlap, so their parts are scaled to add up to the task's time in the model.
 func (r *Run) makespanBreakdown() *Latency {
 	if r.tasks == nil {
 		return nil
@@ -133,7 +136,7 @@ func (r *Run) makespanBreakdown() *Latency {
 	return l
 }
 
-// toolsAndPausesTooLong reports whether the task's tools and pauses alone exceed its bound.
+// toolsAndPausesTooLong reports whether the time outside the model alone reaches the task's bound.
 func (t *lateTask) toolsAndPausesTooLong() bool { return t.toolsMs+t.pausesMs >= t.limitMs }
 
 // missesAlone reports whether the task would be late if each of its calls had the fleet to itself.

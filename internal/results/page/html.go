@@ -37,12 +37,12 @@ var spaceBeforeUnit = regexp.MustCompile(`(\d) (%|(?:ms|s|min|h|GB)\b)`)
 // Prose renders a text whose lines do not break between a number and its unit.
 func Prose(text string) g.Node { return g.Text(spaceBeforeUnit.ReplaceAllString(text, "$1\u00a0$2")) }
 
-// Paragraph returns nil for empty text.
+// Paragraph renders text as a paragraph with a CSS class. It returns nil for empty text.
 func Paragraph(class, text string) g.Node {
 	return g.If(text != "", h.P(h.Class(class), Prose(text)))
 }
 
-// Toolbar renders a row of controls or of keys.
+// Toolbar renders a row of controls or legend entries.
 func Toolbar(content ...g.Node) g.Node {
 	return h.P(h.Class("tools"), g.Group(content))
 }
@@ -76,18 +76,18 @@ func swatch(colour string, opacity float64) g.Node {
 	return h.SVG(h.Aria("hidden", "true"), rectangle(0, 1, colour, opacity))
 }
 
-// rectangle fills a part of the width of an svg element. from and width are fractions of it.
+// rectangle fills a horizontal section of an svg element. from and width are fractions of the element's width.
 func rectangle(from, width float64, colour string, opacity float64) g.Node {
 	return g.Rawf(`<rect x="%.2f%%" width="%.2f%%" height="100%%" fill="%s" fill-opacity="%g"/>`,
 		100*from, 100*width, cssColour(colour), opacity)
 }
 
-// BandKey renders the shade of a band beside what it stands for.
+// BandKey renders a legend entry with the translucent colour of a band.
 func BandKey(colour, label string) g.Node {
 	return h.Span(h.Class("key"), swatch(colour, bandOpacity), g.Text(label))
 }
 
-// LegendKey renders a colour beside what it stands for.
+// LegendKey renders a legend entry with a solid colour.
 func LegendKey(colour string, label ...g.Node) g.Node {
 	return h.Span(h.Class("key"), Swatch(colour), g.Group(label))
 }
@@ -131,8 +131,7 @@ func htmlGrid(t Table) g.Node {
 	head := h.Class("list")
 	if len(t.Head) > 0 {
 		head = h.THead(h.Tr(g.Map(t.Head, func(c Cell) g.Node {
-			return h.Th(h.Scope("col"), h.Class(c.Style),
-				RunAttr(c.Run), WithTooltip(c.Text, c.Help))
+			return h.Th(h.Scope("col"), h.Class(c.Style), RunAttr(c.Run), WithTooltip(c.Text, c.Help))
 		})))
 	}
 
@@ -169,7 +168,8 @@ func HTMLCell(c Cell) g.Node {
 	)
 }
 
-// HTMLPlot renders a plot for a usual width and a fixed height, in pixels, and what goes below it.
+// HTMLPlot renders a plot, followed by the nodes in below. Sizes are in pixels. The height is fixed, while width is
+// only the typical width for which ticks and labels are laid out.
 func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	content := Paragraph("empty", p.Empty)
 	if len(p.Series) > 0 {
@@ -192,7 +192,7 @@ func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	)
 }
 
-// BaseStyle holds the colours of both themes and the styles of plots, keys and memory bars. These components have
+// BaseStyle holds the colours of both themes and the styles of plots, legends and memory bars. These components have
 // no style attribute, so they work under a policy that forbids inline styles.
 //
 //go:embed base.css

@@ -14,7 +14,7 @@ import (
 // Memory is what fills one GPU, in bytes.
 type Memory struct {
 	Title, Remark           string // above the bar, at its left and its right
-	Colour                  int    // as in [Series]; 0 is the first
+	Colour                  int    // 1-based as in [Series], but 0 also selects the first colour
 	Total, Usable           float64
 	Weights, Runtime, Cache float64
 	Excess                  float64 // what is needed beyond Usable
@@ -47,11 +47,7 @@ func MemoryBars(name string, colour int, pools []metrics.Deployment) (bars []Mem
 	for _, d := range pools {
 		if d.Memory != nil {
 			m := PoolMemory(d)
-			m.Title = human.Join(
-				": ",
-				human.Join(", ", name, d.Name),
-				"one "+strings.ToUpper(d.GPU)+" with "+d.Layout,
-			)
+			m.Title = human.Join(": ", human.Join(", ", name, d.Name), "one "+strings.ToUpper(d.GPU)+" with "+d.Layout)
 			m.Colour = colour
 			bars = append(bars, m)
 		}
@@ -59,7 +55,7 @@ func MemoryBars(name string, colour int, pools []metrics.Deployment) (bars []Mem
 	return bars
 }
 
-// MemorySection is nil without bars, and folded if they are many.
+// MemorySection renders memory bars as a section, which is folded if there are many. It returns nil if there are none.
 func MemorySection(note string, bars []Memory) g.Node {
 	const meaning = "A bar shows what fills the memory of one GPU, in GB. Together, the KV caches of these GPUs have room for the stated number of requests at once, " +
 		"if those have the mean length and share no prefix."
@@ -76,7 +72,7 @@ func MemorySection(note string, bars []Memory) g.Node {
 	))
 }
 
-// Bar renders the memory as a bar with its key.
+// Bar renders the memory as a stacked bar with its legend.
 func (m Memory) Bar() g.Node {
 	const cacheOpacity = 0.4
 	colour := RunColour(max(1, m.Colour))

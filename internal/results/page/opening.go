@@ -19,11 +19,11 @@ type Opening struct {
 	Origin      string // simulated or measured
 	Title, Lead string
 	Answer      Answer
-	Changes     g.Node // those that help a run that missed its target, or those between compared runs; may be nil
+	Changes     g.Node // changes that help to meet a missed target, or differences between runs; may be nil
 	Tiles       []Tile
 	Cards       []Card
 	Table       *Table // in place of many cards
-	First       g.Node // a section that says more than the notes, and so comes before them
+	First       g.Node // a section that matters more than the notes, and so comes before them
 	Findings    metrics.Findings
 }
 
@@ -33,10 +33,10 @@ type Answer struct {
 	Style    string // Good, Bad or ""
 	Reasons  []string
 	Price    string // beside the headline
-	Range    string // how far the figures may be off
+	Range    string // how far the metrics may be off
 }
 
-// Tile is a figure, its name, and a remark that puts it in context.
+// Tile shows a metric's value, its name, and a remark that puts it in context.
 type Tile struct {
 	Value, Name, Remark, style string
 	plainValue                 string // Value without its check mark, if it has one
@@ -75,8 +75,8 @@ func (o *Opening) Render(controls ...g.Node) g.Node {
 	}
 }
 
-// adjustedForFindings returns the opening as its findings allow it. A caution removes the headline's green style. A
-// void finding replaces the answer, and removes the green style from every tile.
+// adjustedForFindings returns a copy of the opening that does not look better than its findings justify. A caution
+// removes the headline's green style. A void finding replaces the answer, and removes the green style from every tile.
 func (o Opening) adjustedForFindings() *Opening {
 	if o.Answer.Style == Good && o.Findings.Of(metrics.Caution) != nil {
 		o.Answer.Style = ""
@@ -105,11 +105,7 @@ func withoutGoodStyle(tiles []Tile) []Tile {
 	tiles = slices.Clone(tiles)
 	for i, t := range tiles {
 		if t.style == Good {
-			tiles[i] = Tile{
-				Value:  cmp.Or(t.plainValue, t.Value),
-				Name:   t.Name,
-				Remark: t.Remark,
-			}
+			tiles[i] = Tile{Value: cmp.Or(t.plainValue, t.Value), Name: t.Name, Remark: t.Remark}
 		}
 	}
 	return tiles
@@ -159,7 +155,8 @@ func AppendNew(list []string, texts ...string) []string {
 	return lists.AppendMissing(list, lists.Filter(texts, func(text string) bool { return text != "" })...)
 }
 
-// Title names the hardware with its number of GPUs, which may be NaN. It returns "" if it knows no name.
+// Title returns a title of the form "MODEL on 8 × H100". count is the number of GPUs, and may be NaN. The title is ""
+// if no model or GPU is named.
 func (hw Hardware) Title(count float64) string {
 	models, gpus := ListOf(hw.Models), ListOf(hw.GPUs)
 	switch {
@@ -181,8 +178,7 @@ func (hw Hardware) Title(count float64) string {
 func ListOf(names []string) string {
 	const maxNames = 4
 	if len(names) > maxNames {
-		names = append(slices.Clone(names[:maxNames-1]),
-			human.Plural(len(names)-maxNames+1, "other"))
+		names = append(slices.Clone(names[:maxNames-1]), human.Plural(len(names)-maxNames+1, "other"))
 	}
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
@@ -201,7 +197,7 @@ func AtRate(perSecond float64) string {
 	return "at " + human.Short(3600*perSecond) + " requests/h"
 }
 
-// CostTile shows the cost of an hour, or else the GPUs. Each figure may be NaN.
+// CostTile shows the hourly cost, or the number of GPUs if there is no price. Each argument may be NaN.
 func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
 	switch {
 	case usdPerHour > 0 && usdPerMillion > 0 && !math.IsInf(usdPerMillion, 0):

@@ -21,7 +21,8 @@ type Plot struct {
 	Empty  string   `json:"-"` // shown if there are no series
 }
 
-// Rule is a labelled line across a plot. It does not set the range of an axis, and is left out beyond it.
+// Rule is a labelled line across a plot. It does not affect the range of its axis, and is not drawn beyond the axis's
+// end.
 type Rule struct {
 	Label string
 	At    float64
@@ -36,7 +37,8 @@ type Axis struct {
 	// to the data.
 	From float64 `json:"from"`
 	To   float64 `json:"to"`
-	// Max, if positive, makes a linear axis from From that ends there. Lines are cut, and marks beyond it left out.
+	// Max, if positive, fixes a linear axis from From to Max. Lines are clipped to that range, and marks outside it are
+	// left out.
 	Max float64 `json:"-"`
 }
 
@@ -90,7 +92,8 @@ type Mark struct {
 	Hollow bool // a ring in place of a dot
 }
 
-// Extent returns the minimum and maximum coordinate on axis 0 or 1.
+// Extent returns the minimum and maximum of the data on the x axis (0) or the y axis (1). On the y axis, lines and
+// bands count only after the warm-up.
 func (p *Plot) Extent(axis int) (low, high float64) {
 	low, high = math.Inf(1), math.Inf(-1)
 	for _, s := range p.Series {
@@ -108,7 +111,7 @@ func (p *Plot) Extent(axis int) (low, high float64) {
 	return low, high
 }
 
-// Event is a moment of a run that plots over time mark.
+// Event is a moment of a run, which time plots mark with a vertical line.
 type Event struct {
 	AtMs         float64
 	Name, Detail string
@@ -127,7 +130,7 @@ func TargetLine(from, to, y float64) Series {
 }
 
 // BandBetween returns the outline of the area between two curves, for [Series].Band. Their points must be sorted by x.
-// It covers the x that both have, and is nil if there are none.
+// The band covers the range of x that both curves span, and is nil if they do not overlap.
 func BandBetween(a, b [][2]float64) [][2]float64 {
 	if len(a) == 0 || len(b) == 0 {
 		return nil
@@ -143,7 +146,7 @@ func BandBetween(a, b [][2]float64) [][2]float64 {
 	return append(clipCurve(a, from, to), back...)
 }
 
-// clipCurve returns the part of a curve between two x.
+// clipCurve returns the part of a curve whose x lies in [from, to], with interpolated ends.
 func clipCurve(curve [][2]float64, from, to float64) (part [][2]float64) {
 	for i, q := range curve[1:] {
 		p := curve[i]
@@ -151,10 +154,7 @@ func clipCurve(curve [][2]float64, from, to float64) (part [][2]float64) {
 			continue
 		}
 		for _, x := range [...]float64{max(p[0], from), min(q[0], to)} {
-			part = append(part, [2]float64{
-				x,
-				p[1] + (q[1]-p[1])*(x-p[0])/(q[0]-p[0]),
-			})
+			part = append(part, [2]float64{x, p[1] + (q[1]-p[1])*(x-p[0])/(q[0]-p[0])})
 		}
 	}
 	return slices.Compact(part)

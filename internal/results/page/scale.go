@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// axisScale is an axis with its range and its ticks. assets/scale.js finds the same ones after a zoom.
+// axisScale is an axis with its range and its ticks. assets/scale.js applies the same rules after a zoom.
 type axisScale struct {
 	Axis
 	low, high float64 // exponents on a logarithmic axis
@@ -22,7 +22,7 @@ var TimeSteps = []float64{
 	120e3, 300e3, 600e3, 1200e3, 1800e3, 3600e3, 7200e3, 21600e3,
 }
 
-// scaleOf returns axis 0 or 1 for a length in pixels.
+// scaleOf chooses the range and the ticks of the x axis (0) or the y axis (1), given its length in pixels.
 func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 	low, high := p.Extent(axis)
 	scale := axisScale{Axis: [...]Axis{p.X, p.Y}[axis]}
@@ -33,8 +33,7 @@ func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 		scale.high = scale.Max
 		scale.ticks = multiples(scale.tickStep(scale.Max-scale.From, pixels), scale.From, scale.Max)
 	case scale.Unit == Tail:
-		scale.high, scale.ticks = scale.To, append([]float64{math.Log10(2)},
-			multiples(1, 1, scale.To)...)
+		scale.high, scale.ticks = scale.To, append([]float64{math.Log10(2)}, multiples(1, 1, scale.To)...)
 	case scale.Unit == ClockTime:
 		scale.low = scale.From
 		scale.high = scale.To
@@ -81,7 +80,7 @@ func (s *axisScale) tickStep(span, pixels float64) float64 {
 	return step
 }
 
-// inRange reports whether a value is not beyond a fixed end.
+// inRange reports whether a value lies between From and Max. It is always true for an axis without Max.
 func (s *axisScale) inRange(v float64) bool {
 	return s.Max <= 0 || (s.From <= v && v <= s.Max)
 }
@@ -129,8 +128,7 @@ func (s *axisScale) fractionOf(v float64) float64 {
 func (s *axisScale) tickLabel(v float64) string {
 	switch {
 	case s.Unit == Tail:
-		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)),
-			'f', max(0, int(v)-2), 64)
+		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)), 'f', max(0, int(v)-2), 64)
 	case s.Unit == ClockTime:
 		return Clock(v)
 	case s.Unit == USD:
@@ -148,8 +146,7 @@ func (s *axisScale) tickLabel(v float64) string {
 // Clock formats a time of the run: 1:02:03, 2:03 or 2:03.25.
 func Clock(ms float64) string {
 	n := int64(math.Round(ms))
-	seconds := fmt.Sprintf("%02d", n/1000%60) +
-		strings.TrimRight(fmt.Sprintf(".%03d", n%1000), ".0")
+	seconds := fmt.Sprintf("%02d", n/1000%60) + strings.TrimRight(fmt.Sprintf(".%03d", n%1000), ".0")
 	if n >= 3_600_000 {
 		return fmt.Sprintf("%d:%02d:%s", n/3_600_000, n/60_000%60, seconds)
 	}

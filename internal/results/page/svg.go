@@ -16,7 +16,7 @@ import (
 // Generator marks the start of every page and plot, so that a later report may overwrite the file.
 const Generator = "reprise report"
 
-// lightTheme holds the colours of a file, which are the light ones of base.css.
+// lightTheme holds the colours of a standalone SVG file, which match the light theme of base.css.
 var lightTheme = map[string]string{"bg": "#fff", "ink": "#1c2330",
 	"soft": "#5b6575", "line": "#dde2e9", "grid": "#eef1f5", "bad": "#b3261e",
 	"run0": "#2563b0", "run1": "#d9730d", "run2": "#14866d", "run3": "#a8438f",
@@ -31,7 +31,7 @@ func RunColour(run int) string { return "run" + strconv.Itoa((run-1)%8) }
 // any width, and its text keeps its size.
 type canvas struct {
 	strings.Builder
-	width, height float64 // for which labels are placed, in pixels
+	width, height float64 // the size, in pixels, for which labels are laid out
 	colour        func(name string) string
 	x, y          axisScale
 }
@@ -86,7 +86,7 @@ func (p *Plot) inlineSVG(width, height float64) string {
 	return c.String()
 }
 
-// drawArea draws a plot that has series. position holds the attributes that position it.
+// drawArea draws a plot that has series. position holds the svg attributes that place the area, such as x and width.
 func (c *canvas) drawArea(p *Plot, position string) {
 	c.x, c.y = p.scaleOf(0, c.width), p.scaleOf(1, c.height)
 	c.printf(`<svg %s height="%g" overflow="visible">`+"\n", position, c.height)
@@ -94,7 +94,8 @@ func (c *canvas) drawArea(p *Plot, position string) {
 	c.drawAxes()
 	c.drawRules(p.Limit, p.Floor, p.Here)
 
-	// This viewport cuts lines at the sides and at fixed ends. It is higher than the area, so that a line along zero stays whole.
+	// This viewport clips lines at the sides, and at the ends of a fixed y axis. Otherwise it is taller than the area,
+	// so that a line along zero keeps its full thickness.
 	top, bottom := -5.0, 105.0 // percent
 	if p.Y.Max > 0 {
 		top = 0
@@ -143,7 +144,7 @@ func (c *canvas) drawSeries(s Series) {
 	colour := c.colour(s.ColourName())
 	line := s.Line
 	thickness := 1.8
-	if len(line) == 1 { // a line without length is a dot, which no width of the area distorts
+	if len(line) == 1 { // draw one point as a zero-length line, which stays round when the area is stretched
 		line, thickness = [][2]float64{line[0], line[0]}, 7
 	}
 
@@ -161,7 +162,7 @@ func (c *canvas) drawSeries(s Series) {
 		colour, thickness, c.formatPoints(line))
 }
 
-// drawRules draws the lines across the area. Each may be nil.
+// drawRules draws a plot's Limit, Floor and Here lines, each of which may be nil.
 func (c *canvas) drawRules(limit, floor, here *Rule) {
 	if limit != nil && c.y.fractionOf(limit.At) <= 1 {
 		c.printf(`<g class="limit" fill="%s"><rect width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
@@ -172,10 +173,7 @@ func (c *canvas) drawRules(limit, floor, here *Rule) {
 	if floor != nil && c.y.inRange(floor.At) {
 		c.printf(`<g class="limit" fill="%s"><rect y="%.2f%%" width="100%%" height="%.2f%%" fill-opacity="0.05"/>`+
 			`<line x2="100%%" y1="%.2[2]f%%" y2="%.2[2]f%%" stroke="%[1]s" stroke-dasharray="5 4"/><text x="6" y="%.2[2]f%%" dy="15">%[4]s</text></g>`+"\n",
-			c.colour("bad"),
-			100*(1-c.y.fractionOf(floor.At)),
-			100*c.y.fractionOf(floor.At),
-			escape(floor.Label))
+			c.colour("bad"), 100*(1-c.y.fractionOf(floor.At)), 100*c.y.fractionOf(floor.At), escape(floor.Label))
 	}
 
 	if here != nil && c.x.fractionOf(here.At) <= 1 {
@@ -195,7 +193,7 @@ func (c *canvas) drawPhases(phases []Phase) {
 		c.printf(`<rect width="100%%" height="100%%" fill="%s" fill-opacity="%.2f"/>`,
 			c.colour("soft"), 0.12*float64(len(phases)-i))
 
-		// A name that has no room on a phone gets the class "wide".
+		// page.css hides the class "wide" on a phone.
 		if room := float64(c.width * (to - from)); room >= textWidth(p.Name) {
 			class := ""
 			if float64(phoneWidth*(to-from)) < textWidth(p.Name) {
@@ -214,12 +212,7 @@ func (c *canvas) drawEvents(events []Event) {
 	for _, e := range events {
 		c.printf(`<svg class="event" data-run="%d" data-at="%g" x="%.2f%%" overflow="visible"><title>%s</title><line y2="100%%" stroke="%s" stroke-dasharray="2 2"/>`,
 			e.Run, e.AtMs, 100*c.x.fractionOf(e.AtMs), escape(e.Detail), c.colour("bad"))
-		label := box{
-			float64(phoneWidth * c.x.fractionOf(e.AtMs)),
-			0,
-			textWidth(e.Name),
-			14,
-		}
+		label := box{float64(phoneWidth * c.x.fractionOf(e.AtMs)), 0, textWidth(e.Name), 14}
 		if !slices.ContainsFunc(taken, label.overlaps) {
 			taken = append(taken, label)
 			c.printf(`<text y="-2" text-anchor="middle" fill="%s">%s</text>`, c.colour("bad"), escape(e.Name))
@@ -230,11 +223,8 @@ func (c *canvas) drawEvents(events []Event) {
 
 func (c *canvas) formatPoints(line [][2]float64) (text []byte) {
 	for _, p := range line {
-		text = append(strconv.AppendFloat(text, c.width*c.x.fractionOf(p[0]), 'f', 1, 64),
-			',')
-		text = append(strconv.AppendFloat(
-			text, c.height*(1-c.y.fractionOf(p[1])), 'f', 1, 64),
-			' ')
+		text = append(strconv.AppendFloat(text, c.width*c.x.fractionOf(p[0]), 'f', 1, 64), ',')
+		text = append(strconv.AppendFloat(text, c.height*(1-c.y.fractionOf(p[1])), 'f', 1, 64), ' ')
 	}
 	return text
 }
@@ -247,7 +237,7 @@ func (a box) overlaps(b box) bool {
 		2*max(a.y-b.y, b.y-a.y) < a.height+b.height
 }
 
-// fits reports whether a box covers nothing, and does not reach far beyond the sides of an area.
+// fits reports whether a box overlaps none of the taken boxes, and does not reach far beyond the sides of the area.
 func (a box) fits(areaWidth float64, taken []box) bool {
 	const overhang = 20
 	half := float64(a.width / 2)
@@ -258,16 +248,15 @@ func (a box) fits(areaWidth float64, taken []box) bool {
 
 func textWidth(text string) float64 { return float64(letterWidth * float64(screen.TextWidth(text))) }
 
-// withinAxes returns the series without the marks beyond a fixed end. Larger marks come last, and so lie on top.
+// withinAxes returns a copy of the series without the marks outside a fixed axis range. It sorts larger marks last, so
+// that they are drawn on top.
 func (c *canvas) withinAxes(series []Series) []Series {
 	series = slices.Clone(series)
 	for i, s := range series {
 		series[i].Marks = slices.DeleteFunc(slices.Clone(s.Marks), func(m Mark) bool {
 			return !c.x.inRange(m.At[0]) || !c.y.inRange(m.At[1])
 		})
-		slices.SortStableFunc(series[i].Marks, func(a, b Mark) int {
-			return cmp.Compare(a.radius(), b.radius())
-		})
+		slices.SortStableFunc(series[i].Marks, func(a, b Mark) int { return cmp.Compare(a.radius(), b.radius()) })
 	}
 	return series
 }
@@ -282,15 +271,14 @@ func (m Mark) radius() float64 {
 	return 5
 }
 
-// drawMarks draws the points of runs. Each name has its point's colour, and the first free place around it. A name
-// that would cover something on a phone has the class "wide".
+// drawMarks draws the points of runs. Each name is written in its point's colour, at the first free place around the
+// point. A name that would cover something on a phone gets the class "wide", which hides it there.
 func (c *canvas) drawMarks(series []Series) {
 	dot := func(m Mark, width float64) box {
 		return box{
 			float64(width * c.x.fractionOf(m.At[0])),
 			float64(c.height * (1 - c.y.fractionOf(m.At[1]))),
-			10,
-			10,
+			10, 10,
 		}
 	}
 
@@ -340,18 +328,12 @@ func (c *canvas) drawMarks(series []Series) {
 	}
 }
 
-// placeLabel finds room for a text above, below or beside a point, where no other of the dots is nearer to it.
+// placeLabel finds room for a label above, below or beside a point, such that no other dot is nearer to the label.
 func placeLabel(point box, width, areaWidth float64, dots, taken []box) (box, bool) {
 	side := float64(width/2) + 8
 	for _, shift := range [...][2]float64{
-		{0, -14},
-		{0, 14},
-		{side, 0},
-		{-side, 0},
-		{side, -14},
-		{-side, -14},
-		{side, 14},
-		{-side, 14},
+		{0, -14}, {0, 14}, {side, 0}, {-side, 0},
+		{side, -14}, {-side, -14}, {side, 14}, {-side, 14},
 	} {
 		b := box{point.x + shift[0], point.y + shift[1], width, 14}
 		nearer := func(other box) bool { return b.distance(other) < b.distance(point) }
@@ -362,7 +344,7 @@ func placeLabel(point box, width, areaWidth float64, dots, taken []box) (box, bo
 	return box{}, false
 }
 
-// distance returns how far the centre of another box lies outside this one, along the further axis.
+// distance returns how far the centre of b lies outside this box, horizontally or vertically, whichever is greater.
 func (a box) distance(b box) float64 {
 	return max(
 		max(a.x-b.x, b.x-a.x)-float64(a.width/2),

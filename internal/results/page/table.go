@@ -62,7 +62,7 @@ func Cells(texts ...string) []Cell {
 	return row
 }
 
-// IsEmpty reports whether the table has no rows, no findings and no note.
+// IsEmpty reports whether the table has no rows, findings, note or command.
 func (t Table) IsEmpty() bool {
 	return t.Rows == nil && t.Findings == nil && t.Note == "" && t.Command == ""
 }
@@ -77,9 +77,9 @@ func (t *Table) AddText(name, sentence string) {
 	}
 }
 
-// markdownEscaper escapes text. An underscore inside a word has no meaning and stays as it is.
-var markdownEscaper = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*",
-	`\*`, "`", "\\`", "[", `\[`, "]", `\]`, "~", `\~`, "$", `\$`,
+// markdownEscaper escapes an underscore only after a space, because one inside a word has no meaning in Markdown.
+var markdownEscaper = strings.NewReplacer(
+	`\`, `\\`, "|", `\|`, "*", `\*`, "`", "\\`", "[", `\[`, "]", `\]`, "~", `\~`, "$", `\$`,
 	" _", ` \_`, "<", "&lt;", "&", "&amp;", "@", "@&#8203;")
 
 func escapeMarkdown(s string) string {

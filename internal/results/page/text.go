@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// WriteText prints tables within the width of the screen, between the voids and the other findings
-// of all tables. Colour marks verdicts only.
+// WriteText prints tables within the width of the screen. The void findings of all tables come first, and the other
+// findings last, unless a table sets HoldsCautions. Colour marks verdicts only.
 func WriteText(w io.Writer, tables []Table, colour bool) error {
 	var blocks []string
 	width := cmp.Or(screen.Width(w), screen.DefaultWidth)
@@ -34,14 +34,16 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 	if lines := closingFindings.Closing(width, notesIn); lines != nil {
 		blocks = append(blocks, strings.Join(lines, "\n")+"\n")
 	}
-	_, err := io.WriteString(w,
-		strings.Join(append(findings.Opening(width), strings.Join(blocks, "\n")), "\n"))
+	_, err := io.WriteString(w, strings.Join(append(findings.Opening(width), strings.Join(blocks, "\n")), "\n"))
 	return err
 }
 
 // Abbreviations shortens the names of the latencies.
-var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label,
-	"TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E",
+var Abbreviations = strings.NewReplacer(
+	compare.TTFT.Label, "TTFT",
+	compare.TPOT.Label, "TPOT",
+	compare.ITL.Label, "ITL",
+	compare.E2E.Label, "E2E",
 	"output throughput, tok/s", "output tok/s")
 
 func (t *Table) lines(width int, colour bool) []string {

@@ -11,13 +11,13 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// OrNaN returns an optional figure, or NaN if it is missing.
+// OrNaN returns *v, or NaN if v is nil.
 func OrNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
 
 // FormatAttainment formats an attainment with one decimal. It rounds down, so that a miss never looks like the target.
 func FormatAttainment(attainment *float64) string { return human.Attainment(OrNaN(attainment)) }
 
-// Dollars formats a price, which may be NaN, with at least two decimals, and whole cents with no more.
+// Dollars formats a price, which may be NaN. Whole cents get two decimals, and other amounts at least two.
 func Dollars(usd float64) string {
 	if math.IsNaN(usd) {
 		return human.Missing
@@ -25,7 +25,7 @@ func Dollars(usd float64) string {
 	return "$" + Amount(usd)
 }
 
-// Amount is [Dollars] without the sign.
+// Amount is [Dollars] without the dollar sign.
 func Amount(usd float64) string {
 	cents := float64(100 * usd)
 	if isWhole := math.Abs(cents-math.Round(cents)) < 1e-9; isWhole {
@@ -47,7 +47,8 @@ func Requests(n float64) string {
 	return human.Count(n) + Plural(n, " request")
 }
 
-// JudgedBy names those that must meet an SLA, given the word for calls.
+// JudgedBy names what must meet an SLA, to follow "99 % of the". calls is a plural noun such as "requests". Tasks are
+// added if the SLA bounds them.
 func JudgedBy(sla *metrics.SLA, calls string) string {
 	if sla.BoundsTasks() {
 		return calls + " and of the tasks"
@@ -55,7 +56,8 @@ func JudgedBy(sla *metrics.SLA, calls string) string {
 	return calls
 }
 
-// RangeOf says what real servers would show in place of a simulation's means. It is "" if that is not known.
+// RangeOf returns a sentence on the range in which real servers' means would lie, or on why there is no such range near
+// capacity. It returns "" if nothing is known.
 func RangeOf(e *metrics.Expected) string {
 	if e == nil {
 		return ""
@@ -104,7 +106,7 @@ func PriceChange(before, after float64) string {
 	return HourlyPrice(after)
 }
 
-// PlainSection matches the sections without which a key is still clear.
+// PlainSection matches the section prefixes that can be dropped from a configuration key when it is shown.
 var PlainSection = regexp.MustCompile(`^(cluster|engine|latency)\.`)
 
 // IsLoad reports whether a configuration key sets the load on a GPU, not the system.

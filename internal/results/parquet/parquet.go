@@ -59,7 +59,7 @@ func schemaOf(header []string) (orderedGroup, error) {
 	return orderedGroup{group, fields}, nil
 }
 
-// validCellsByKind describes the cells of the columns that do not take any text.
+// validCellsByKind describes, for error messages, the valid cells of each column type other than text.
 var validCellsByKind = map[pq.Kind]string{
 	pq.Double:  "a number or empty",
 	pq.Int64:   "a whole number or empty",
@@ -93,8 +93,7 @@ func FromCSV(dst io.Writer, src io.Reader) error {
 			rows[0][i], err = parseCell(in.Header, cells[i], field.Type().Kind(), i)
 			if err != nil {
 				valid := validCellsByKind[field.Type().Kind()]
-				return usererr.Invalid(field.Name(), string(cells[i]), valid).
-					At(fmt.Sprint("line ", in.LineOf(i)))
+				return usererr.Invalid(field.Name(), string(cells[i]), valid).At(fmt.Sprint("line ", in.LineOf(i)))
 			}
 		}
 		if _, err := out.WriteRows(rows); err != nil {

@@ -27,7 +27,7 @@ func parseNumber(cell []byte) (v float64, ok bool) {
 	case i == 0 || i < len(cell) || i > 19:
 		v, err := strconv.ParseFloat(string(cell), 64)
 		return v, err == nil && !math.IsNaN(v) && !math.IsInf(v, 0)
-	case digits < 1<<53: // both are exact, so the quotient is rounded once
+	case digits < 1<<53: // digits and scale are exact as float64, so the quotient is rounded once
 		return float64(digits) / float64(scale), true
 	}
 

@@ -39,13 +39,10 @@ func (r *Run) Deployments() (list []metrics.Deployment) {
 		order[i] = i
 	}
 	minInputLength := func(i int) int64 { return buckets[i].Get("input_length_min").Int() }
-	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Compare(minInputLength(a), minInputLength(b))
-	})
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(minInputLength(a), minInputLength(b)) })
 
 	for _, i := range order {
-		list = append(list,
-			r.configuredPools(buckets[i].Get("name").Str, fmt.Sprint("cluster.buckets.", i))...)
+		list = append(list, r.configuredPools(buckets[i].Get("name").Str, fmt.Sprint("cluster.buckets.", i))...)
 	}
 	if len(list) == 1 {
 		list[0].Name = ""
@@ -64,7 +61,8 @@ func (r *Run) configuredPools(name, section string) (list []metrics.Deployment) 
 	return list
 }
 
-// configuredPool describes the pool whose own keys lie in a section.
+// configuredPool builds a pool's description from a section of the configuration, such as cluster.prefill, and from the
+// settings that the section inherits.
 func (r *Run) configuredPool(name, section string) metrics.Deployment {
 	setting := func(key string) gjson.Result {
 		if section == "cluster" {
@@ -128,8 +126,9 @@ func nameOf(setting string) string {
 var overrideKey = regexp.MustCompile(
 	`^(cluster\.(?:buckets\.\d+\.)?)(prefill\.|decode\.|buckets\.\d+\.)(engine|latency|router|scaling)(\..+)$`)
 
-// OverriddenKey returns the key that a pool's or bucket's key overrides, and the section that the key is
-// in. Both are empty for other keys.
+// OverriddenKey returns the outer key that a pool's or bucket's key overrides, and the section of the given key. For
+// cluster.prefill.engine.dp_size, these are engine.dp_size and cluster.prefill.engine. Both are empty for a key that
+// overrides nothing.
 func OverriddenKey(key string) (outer, section string) {
 	m := overrideKey.FindStringSubmatch(key)
 	if m == nil {

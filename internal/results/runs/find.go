@@ -69,7 +69,7 @@ func (r *Run) FolderName() string {
 	return filepath.Base(filepath.Dir(r.Dir))
 }
 
-// Sides returns the folders base and new in one that replay --against wrote, and otherwise nil.
+// Sides returns the subfolders "base" and "new" of a folder that replay --against wrote, and nil for any other path.
 func Sides(path string) []string {
 	sides := []string{filepath.Join(path, "base"), filepath.Join(path, "new")}
 	lacksRuns := func(dir string) bool {
@@ -98,9 +98,7 @@ func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 			}
 			unfinishedByRun = append(unfinishedByRun,
 				slices.Repeat([]*usererr.Error{unfinishedReplayError(path)}, len(runDirs))...)
-			dirs, groupOf =
-				append(dirs, runDirs...),
-				append(groupOf, slices.Repeat([]int{g}, len(runDirs))...)
+			dirs, groupOf = append(dirs, runDirs...), append(groupOf, slices.Repeat([]int{g}, len(runDirs))...)
 		}
 	}
 

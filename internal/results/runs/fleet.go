@@ -12,7 +12,7 @@ import (
 var SampleColumns = Columns{Texts: []string{"bucket", "pool", "state"},
 	Numbers: []string{"time_ms", "instance", "queue_len", "running", "kv_blocks_used", "kv_blocks_total"}}
 
-// Fleet holds time series summed over all instances.
+// Fleet holds time series summed over all instances. KVShare is the fraction of the KV blocks in use.
 type Fleet struct{ TimeMs, Waiting, Running, KVShare, Instances []float64 }
 
 // Fleet sums the samples in instances.csv. Live servers are sampled at different times, so each
@@ -30,9 +30,7 @@ func (r *Run) Fleet() (f Fleet, err error) {
 			rowsByTime = append(rowsByTime, i)
 		}
 	}
-	slices.SortStableFunc(rowsByTime, func(a, b int) int {
-		return cmp.Compare(times[a], times[b])
-	})
+	slices.SortStableFunc(rowsByTime, func(a, b int) int { return cmp.Compare(times[a], times[b]) })
 
 	sum := func(values []float64) (total float64) {
 		for _, i := range currentRows {
@@ -55,12 +53,8 @@ func (r *Run) Fleet() (f Fleet, err error) {
 		if k+1 < len(rowsByTime) && times[rowsByTime[k+1]] == times[i] {
 			continue
 		}
-		f.TimeMs, f.Instances =
-			append(f.TimeMs, times[i]),
-			append(f.Instances, countServing(&samples, currentRows))
-		f.Waiting, f.Running =
-			append(f.Waiting, sum(waiting)),
-			append(f.Running, sum(running))
+		f.TimeMs, f.Instances = append(f.TimeMs, times[i]), append(f.Instances, countServing(&samples, currentRows))
+		f.Waiting, f.Running = append(f.Waiting, sum(waiting)), append(f.Running, sum(running))
 		f.KVShare = append(f.KVShare, sum(used)/sum(blocks))
 		if !r.IsLive() {
 			currentRows = currentRows[:0]

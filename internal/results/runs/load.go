@@ -11,9 +11,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// Load is how a benchmark sent its requests. Zero values are not stated.
+// Load is how a benchmark sent its requests. A field is 0 if the benchmark does not state it.
 type Load struct {
-	Rate        float64 // per second; infinite: all at once
+	Rate        float64 // requests per second; +Inf if all were sent at once
 	Concurrency int
 }
 
@@ -35,8 +35,8 @@ func (l Load) Compare(other Load) int {
 	return cmp.Or(cmp.Compare(l.Rate, other.Rate), l.Concurrency-other.Concurrency)
 }
 
-// LogConfig returns the configuration of a run that stands for a log or a benchmark's result. period says that
-// it covers a time, so that nobody chose its number of requests.
+// LogConfig returns the configuration for a run that is made from a log or a benchmark's result. coversPeriod says that
+// the log covers a span of time, instead of a chosen number of requests.
 func LogConfig(l Load, coversPeriod bool) json.RawMessage {
 	arrival := map[string]any{"mode": "trace", "speedup": 1}
 	if math.IsInf(l.Rate, 1) {
@@ -49,11 +49,12 @@ func LogConfig(l Load, coversPeriod bool) json.RawMessage {
 		arrival["concurrency"] = l.Concurrency
 	}
 
-	text, _ := json.Marshal(map[string]any{"arrival": arrival, "run": map[string]bool{"period": coversPeriod}}) // its numbers are finite
+	// Marshal cannot fail, because all numbers are finite.
+	text, _ := json.Marshal(map[string]any{"arrival": arrival, "run": map[string]bool{"period": coversPeriod}})
 	return text
 }
 
-// Load returns the load of [LogConfig].
+// Load returns the load that [LogConfig] stored in the run's configuration.
 func (r *Run) Load() Load {
 	l := Load{r.Setting("arrival.rate").Num, int(r.Setting("arrival.concurrency").Int())}
 	if r.Setting("arrival.process").Str == "burst" {
@@ -62,10 +63,11 @@ func (r *Run) Load() Load {
 	return l
 }
 
-// CoversPeriod reports whether the run's number of requests is a result, as in a timed run or a service's log.
+// CoversPeriod reports whether the run covers a span of time instead of a chosen number of requests, as a timed run or
+// a service's log does.
 func (r *Run) CoversPeriod() bool { return r.Timed() || r.Setting("run.period").Bool() }
 
-// IsSummary reports whether the run stands for a benchmark's result without a row for each request.
+// IsSummary reports whether the run was made from a benchmark's result that has no row for each request.
 func (r *Run) IsSummary() bool { return r.IsLog() && r.Requests.Len == 0 }
 
 // MeanLengths returns the mean input and output tokens of the completed requests.
@@ -74,8 +76,8 @@ func (r *Run) MeanLengths() (input, output float64) {
 	return r.Figure(summarykey.TotalInputTokens) / n, r.Figure(summarykey.TotalOutputTokens) / n
 }
 
-// SameLoad reports whether two logs can be repeats of one measurement. Benchmarks need the same concurrency, and
-// the same rate within the 2 % by which guidellm's derived rates may vary.
+// SameLoad reports whether two logs can be repeats of one measurement. Benchmarks need the same concurrency, similar
+// mean lengths, and the same rate within the 2 % by which guidellm's derived rates may vary.
 func SameLoad(a, b *Run) bool {
 	const maxRateRatio = 1.02
 	return a.Load().Concurrency == b.Load().Concurrency &&
@@ -83,7 +85,8 @@ func SameLoad(a, b *Run) bool {
 		!LengthsDiffer(a, b)
 }
 
-// LengthsDiffer reports whether the mean lengths of two benchmarks differ more than those of two samples of a data set.
+// LengthsDiffer reports whether the mean input or output lengths of two benchmarks differ too much for two samples of
+// one data set. It is false if the first run states no load.
 func LengthsDiffer(a, b *Run) bool {
 	const maxLengthRatio = 1.5
 	inputA, outputA := a.MeanLengths()

@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
-// Reprice states the costs in the run's summary at another price of a GPU-hour.
+// Reprice recomputes the total cost and the cost per million output tokens in the summary's scaling section, at another
+// price per GPU-hour. It changes no file.
 func (r *Run) Reprice(usdPerGPUHour float64) {
 	var summary map[string]any
 	decoder := json.NewDecoder(strings.NewReader(r.Summary.Raw))

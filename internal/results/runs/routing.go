@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// maxLineBytes limits a line of the routing log, in bytes.
+// maxLineBytes limits a line of the routing log.
 const maxLineBytes = 64 << 20
 
 // Decisions counts the routing decisions that had the same reasons.

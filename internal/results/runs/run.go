@@ -39,7 +39,7 @@ type Run struct {
 	// for any other run.
 	PrefixHitRatio *float64
 
-	unfinishedErr *usererr.Error // what its folder lacks
+	unfinishedErr *usererr.Error // set if the replay that the run belongs to is incomplete
 }
 
 // baseColumns lists the columns that are always read.
@@ -108,8 +108,7 @@ func (r *Run) readRequests(want Columns) (err error) {
 	if !r.Requests.Has("status") {
 		return usererr.New("%s:1: the column status is missing", path).Remedy(restoreRemedy)
 	}
-	if offered.Type == gjson.Number &&
-		int64(r.Requests.Len)+NumWithoutRow(&r.Info) != offered.Int() {
+	if offered.Type == gjson.Number && int64(r.Requests.Len)+NumWithoutRow(&r.Info) != offered.Int() {
 		return RequestCountError(path, int64(r.Requests.Len), offered.Int())
 	}
 
@@ -169,7 +168,7 @@ func (r *Run) loadTable(file string, want Columns, expectedRows int64) (Table, e
 // IsLive reports whether the run was measured on servers.
 func (r *Run) IsLive() bool { return r.Info.Kind == rundir.KindLive }
 
-// IsLog reports whether the run stands for a log with measured times, which says nothing of its servers.
+// IsLog reports whether the run was made from a log with measured times, which records no server settings.
 func (r *Run) IsLog() bool { return r.IsLive() && r.Info.Live == nil }
 
 // Figure returns the number at a dotted path of summary.json, or NaN.
@@ -218,8 +217,8 @@ func (r *Run) Outcomes() map[string]float64 {
 	return counts
 }
 
-// PairRequests returns, for each request of b, its row in a, or −1. Requests pair by id, which is unique
-// in a trace, because a closed loop releases them in another order.
+// PairRequests returns, for each request of run b, its row in run a, or −1. Requests are matched by id, which is unique
+// in a trace. Rows would not do, because a closed loop may release the requests in a different order in each run.
 func PairRequests(a, b *Run) []int32 {
 	idsA := a.Requests.Texts("request_id")
 	idsB := b.Requests.Texts("request_id")

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// validateDigits rejects requests that lost digits in a spreadsheet: long ids saved as
-// 1.2E+18, or times saved as they were displayed. The maxima in summary.json show the latter.
+// validateDigits rejects requests that lost digits in a spreadsheet: long ids saved as 1.2E+18, or times saved as they
+// were displayed. It detects rounded times by comparing them with the maxima in summary.json.
 func (r *Run) validateDigits() error {
 	path, ids := r.Path(rundir.RequestsFile), r.Requests.Texts("request_id")
 	if strings.Contains(ids.buffer.String(), "E+") {
@@ -72,9 +72,7 @@ func (r *Run) sortByArrival() {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Compare(arrivals[a], arrivals[b])
-	})
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(arrivals[a], arrivals[b]) })
 
 	r.Completed = reorder(r.Completed, order)
 	for _, c := range r.Requests.columns {

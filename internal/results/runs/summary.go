@@ -14,8 +14,8 @@ func (r *Run) decodeSection(key string, into any) bool {
 	return json.Unmarshal([]byte(r.Summary.Get(key).Raw), into) == nil
 }
 
-// Decode returns summary.json as [metrics.Summary] reads it, which completes that of an older version. It returns nil if
-// the file lacks a required key.
+// Decode parses summary.json into a [metrics.Summary], whose decoder fills in what older versions did not store. It
+// returns nil if the file lacks a required key.
 func (r *Run) Decode() *metrics.Summary {
 	s := new(metrics.Summary)
 	if json.Unmarshal([]byte(r.Summary.Raw), s) != nil {
@@ -27,14 +27,11 @@ func (r *Run) Decode() *metrics.Summary {
 // Timed reports whether the run repeated its trace for a fixed time.
 func (r *Run) Timed() bool { return r.Summary.Get(summarykey.TasksProfile).IsObject() }
 
-// IsBatchJob reports whether all the work arrived at once, with no limit on concurrency. A log is none, because a
-// benchmark sends such a burst in order to measure latencies.
+// IsBatchJob reports whether all the work arrived at once, with no limit on concurrency. A log never counts as a batch
+// job, because a benchmark sends such a burst in order to measure latencies.
 func (r *Run) IsBatchJob() bool {
 	var l *metrics.Load
-	return !r.IsLog() &&
-		r.decodeSection(summarykey.Load, &l) &&
-		l.IsJob() &&
-		l.Concurrency == nil
+	return !r.IsLog() && r.decodeSection(summarykey.Load, &l) && l.IsJob() && l.Concurrency == nil
 }
 
 // WholeRun counts the run's calls without regard to a window.
@@ -48,7 +45,7 @@ func (r *Run) WholeRun() metrics.Measurement {
 	return a.WholeRun(good, r.Figure(summarykey.DurationMs), r.Timed())
 }
 
-// Measured says which calls the run's figures cover. Older versions measured the whole run.
+// Measured says which calls the run's metrics cover. Older versions measured the whole run.
 func (r *Run) Measured() (m metrics.Measurement) {
 	if r.decodeSection("measured", &m) {
 		return m
@@ -56,15 +53,15 @@ func (r *Run) Measured() (m metrics.Measurement) {
 	return r.WholeRun()
 }
 
-// Targets returns the run's latency targets, which have no bound if it had none.
+// Targets returns the run's SLO. For a run without one, the result is empty but not nil.
 func (r *Run) Targets() *metrics.SLA {
 	var sla metrics.SLA
 	r.decodeSection("sla", &sla)
 	return &sla
 }
 
-// OfMeasured copies a column, with NaN for requests that did not complete inside the window. A TTFT
-// counts if its first token falls inside.
+// OfMeasured copies a column, with NaN for requests that did not complete inside the window. For ttft_ms, a completed
+// request counts if its first token falls inside the window.
 func (r *Run) OfMeasured(column string) []float64 {
 	values, measured := r.OfCompleted(column, math.NaN()), r.Measured()
 	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")

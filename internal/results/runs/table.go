@@ -38,7 +38,7 @@ type Texts struct {
 	offsets []int
 }
 
-// At returns the text of a row. A missing column is nil and returns "".
+// At returns the text of a row, or "" if t is nil, as it is for a missing column.
 func (t *Texts) At(row int) string {
 	if t == nil {
 		return ""
@@ -73,7 +73,7 @@ func (t *Table) Texts(name string) *Texts {
 	return nil
 }
 
-// readTable reads the wanted columns.
+// readTable parses the wanted columns of a CSV file. expectedRows is only a hint for allocation.
 func readTable(r io.Reader, file string, want Columns, expectedRows int) (t Table, err error) {
 	in, err := table.OpenResaved(file, r, want.Texts[0])
 	if err != nil {

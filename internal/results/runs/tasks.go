@@ -26,8 +26,7 @@ func (r *Run) HasTasks() bool {
 	if hasOtherNodes && r.Requests.Len > 0 {
 		return true
 	}
-	if !r.Requests.Has("task_id") ||
-		r.Requests.Texts("task_id").equal(r.Requests.Texts("request_id")) {
+	if !r.Requests.Has("task_id") || r.Requests.Texts("task_id").equal(r.Requests.Texts("request_id")) {
 		return false
 	}
 	tasks, _ := r.tasksOfRequests()
@@ -59,15 +58,15 @@ func (r *Run) ModelMs() (total float64) {
 // Users returns the size of the run's steady population, or 0.
 func (r *Run) Users() int64 { return r.Summary.Get(summarykey.TasksProfileUsers).Int() }
 
-// OutlastedByTasks reports whether a population's run has no makespans, because only its short tasks
-// began and ended in it.
+// OutlastedByTasks reports whether a run with a steady population of users has no makespans, because only short tasks
+// both began and ended within the run.
 func (r *Run) OutlastedByTasks() bool {
 	return r.Users() > 0 &&
 		r.Figure(summarykey.TasksMeasured) > 0 &&
 		math.IsNaN(r.Figure(summarykey.TasksMeanMakespanMs))
 }
 
-// tasksOfRequests spans each task from its first arrival to its last end.
+// tasksOfRequests derives the tasks from the requests. A task's makespan runs from its first arrival to its last end.
 func (r *Run) tasksOfRequests() (tasks []Task, indexByID map[string]int) {
 	ids := r.Requests.Texts("task_id")
 	arrival := r.Requests.Numbers("arrival_ms")
@@ -80,15 +79,13 @@ func (r *Run) tasksOfRequests() (tasks []Task, indexByID map[string]int) {
 			indexByID[ids.At(i)], tasks = k, append(tasks, Task{FirstRow: i, Completed: true})
 		}
 		t := &tasks[k]
-		t.MakespanMs, t.Completed =
-			max(t.MakespanMs, end[i]-arrival[t.FirstRow]),
-			t.Completed && r.Completed[i]
+		t.MakespanMs, t.Completed = max(t.MakespanMs, end[i]-arrival[t.FirstRow]), t.Completed && r.Completed[i]
 	}
 	return tasks, indexByID
 }
 
-// Tasks lists the measured tasks that offered a call. The figures are those of tasks.csv, or
-// follow from the requests if the run has no such file.
+// Tasks lists the measured tasks that offered a call. Their values come from tasks.csv, or are derived from the
+// requests if the run has no such file.
 func (r *Run) Tasks() ([]Task, error) {
 	tasks, indexByID := r.tasksOfRequests()
 	file, err := r.Table(rundir.TasksFile, Columns{
@@ -121,7 +118,8 @@ func (r *Run) Tasks() ([]Task, error) {
 		isUnmeasured := outlasted || isPartial || table.NormalizeBool(measured.At(i)) == "false"
 		leftOut := task.Completed && isUnmeasured
 
-		// With an SLO for tasks, ignore the column "measured", because older folders mark other tasks in it.
+		// With an SLO for tasks, the start time decides. In older run folders, the column "measured" marks a different
+		// set of tasks.
 		if hasSLO {
 			task.Judged = !resumed && StartsInside(window, &summary, file.Numbers("start_ms")[i])
 			leftOut = !task.Judged

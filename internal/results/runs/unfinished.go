@@ -28,9 +28,7 @@ func unfinishedReplayError(dir string) *usererr.Error {
 		numPlanned = max(numPlanned, int(info.Get("live.repetitions").Int()))
 		if rundir.HasJournal(runDir) {
 			killed = append(killed, e.Name())
-		} else if info.Exists() &&
-			!info.Get("interrupted").Bool() &&
-			!live.Get("failures.servers_gone").Exists() {
+		} else if info.Exists() && !info.Get("interrupted").Bool() && !live.Get("failures.servers_gone").Exists() {
 			numComplete++
 		}
 	}
@@ -58,7 +56,7 @@ func unfinishedReplayError(dir string) *usererr.Error {
 	return nil
 }
 
-// tryReadJSON reads a JSON file of a run. The result does not exist if it cannot be read.
+// tryReadJSON returns an empty result, whose Exists is false, if the file cannot be read.
 func tryReadJSON(dir, name string) gjson.Result {
 	text, _ := os.ReadFile(filepath.Join(dir, name))
 	return gjson.ParseBytes(text)

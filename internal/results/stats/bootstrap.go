@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// NumSegments is the number of equal time blocks in the block bootstrap. More blocks would be too short to be
-	// independent.
+	// NumSegments is the number of equal time segments that the block bootstrap resamples. More segments would be too
+	// short to be independent.
 	NumSegments = 10
 	// CorrelationLimit is the [CorrelationTime] at or above which the bootstrap's intervals are too narrow.
 	CorrelationLimit = 0.3
@@ -20,7 +20,7 @@ const (
 	numTimePoints = 400 // sample points of CorrelationTime
 )
 
-// SegmentOf returns the segment of an arrival, given that arrivals span 0 to last.
+// SegmentOf returns the segment of an arrival, given that arrivals span the time from 0 to lastArrival.
 func SegmentOf(arrival, lastArrival float64) uint8 {
 	if !(arrival > 0 && lastArrival > 0) {
 		return 0
@@ -38,7 +38,7 @@ func (t *SegmentTotals) weightedSum(weights *SegmentTotals) (total float64) {
 	return total
 }
 
-// Bootstrap holds bootstrap resamples of the ten segments, the same for both sides and all figures.
+// Bootstrap holds bootstrap resamples of the ten segments, the same for both sides and all metrics.
 type Bootstrap struct {
 	weights []SegmentTotals // by resample: how often each segment is picked
 }
@@ -54,7 +54,7 @@ func NewBootstrap(seed uint64) *Bootstrap {
 	return b
 }
 
-// Resampled holds a figure for the full sample and for each resample. An empty resample gives NaN.
+// Resampled holds a metric's value for the full sample (All) and for each resample (Each). An empty resample gives NaN.
 type Resampled struct {
 	All  float64
 	Each []float64
@@ -84,8 +84,8 @@ func (b *Bootstrap) Quantile(s *Sample, q float64) Resampled {
 	return b.resample(func(w *SegmentTotals) float64 { return s.quantile(w, q) })
 }
 
-// Compare returns the change between two sides. The runs of a side are averaged within each resample. The spread of the
-// resamples is the standard error of the change: they are never treated as independent samples.
+// Compare returns the change between two sides. The runs of a side are averaged within each resample. The standard
+// deviation of the resamples is itself the standard error of the change, since resamples are not independent samples.
 func (b *Bootstrap) Compare(base, new []Resampled) Change {
 	logRatio := func(valueOf func(Resampled) float64) float64 { return meanLog(new, valueOf) - meanLog(base, valueOf) }
 	change := Untested(logRatio(func(x Resampled) float64 { return x.All }))
@@ -96,7 +96,7 @@ func (b *Bootstrap) Compare(base, new []Resampled) Change {
 			logRatios = append(logRatios, v)
 		}
 	}
-	if 100*len(logRatios) < 99*len(b.weights) { // the figure exists in too few segments
+	if 100*len(logRatios) < 99*len(b.weights) { // the metric exists in too few segments
 		return change
 	}
 
@@ -130,7 +130,7 @@ func TraceFactorNeeded(c Change, numPrimary int, change, level float64) float64 
 type Sample struct {
 	values            []float64
 	segments          []uint8
-	countsBeforeBlock []SegmentTotals // of the values below each block of blockLen values
+	countsBeforeBlock []SegmentTotals // for each block of blockLen sorted values, the counts of all earlier values
 	sums, counts      SegmentTotals
 }
 
@@ -204,22 +204,21 @@ func CorrelationTime(arrival, end []float64) float64 {
 		return 0
 	}
 
-	offsets, random :=
-		slices.Repeat([]float64{0.5}, numTimePoints),
-		rand.New(rand.NewPCG(0, 0))
+	offsets, random := slices.Repeat([]float64{0.5}, numTimePoints), rand.New(rand.NewPCG(0, 0))
 	regular := correlationTimeAt(offsets, arrival, end)
 	for i := range offsets {
 		offsets[i] = random.Float64()
 	}
 
-	// Evenly spaced arrivals beat against evenly spaced points, which looks like a long correlation time.
+	// Evenly spaced arrivals alias with evenly spaced sample points, which looks like a long correlation time.
 	if jittered := correlationTimeAt(offsets, arrival, end); jittered < regular/4 {
 		return jittered
 	}
 	return regular
 }
 
-// correlationTimeAt counts the requests once in each 400th of the run, at an offset from 0 to 1.
+// correlationTimeAt computes [CorrelationTime] from one sample point in each 400th of the run. offsets holds each
+// point's position within its interval, from 0 to 1.
 func correlationTimeAt(offsets, arrival, end []float64) float64 {
 	last, inSystem := slices.Max(arrival), make([]float64, numTimePoints)
 	add := func(t, step float64) {

@@ -2,7 +2,7 @@
 //
 // Its central type is [Change], the logarithm of a ratio with its standard error. [Repeats]
 // estimates one from repeated runs, [Bootstrap] from ten time segments of a single run. The package
-// knows neither files nor the names of figures. docs/design/statistics.md gives the reasons.
+// knows neither files nor the names of metrics. docs/design/statistics.md gives the reasons.
 package stats
 
 import (
@@ -71,13 +71,13 @@ func studentQuantile(p, freedom float64) float64 {
 	return math.Sqrt(freedom * (1 - x) / x)
 }
 
-// varianceBound returns the factor from a sample variance to its upper 80 % bound.
+// varianceBound returns the factor that turns a sample variance into its upper 80 % confidence bound.
 func varianceBound(freedom float64) float64 {
 	return freedom / (2 * mathext.GammaIncRegInv(freedom/2, 1-targetPower))
 }
 
 // precisionNeeded returns the inverse squared standard error at which a test detects a relative change
-// with the target power. The level is split among the primary figures.
+// with the target power. The level is split among the primary metrics.
 func precisionNeeded(freedom float64, numPrimary int, change, level float64) float64 {
 	x := (studentQuantile(1-level/2/float64(numPrimary), freedom) + studentQuantile(targetPower, freedom)) /
 		math.Log1p(change)

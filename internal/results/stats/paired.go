@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// Paired compares a positive figure of two or more pairs of runs: Student's interval and test on the
+// Paired compares a positive metric of two or more pairs of runs: Student's interval and test on the
 // logarithms of new ÷ base. It assumes that the pairs are independent.
 func Paired(base, new []float64) Change {
 	logs := make([]float64, len(base))
@@ -30,7 +30,7 @@ func PairedMeans(base, new []float64) Change {
 	return studentTest(math.Log(newMean/baseMean), residuals)
 }
 
-// studentTest tests a change whose error is that of the mean of some samples.
+// studentTest applies a t-test to a log ratio, using the standard error of the mean of samples.
 func studentTest(log float64, samples []float64) Change {
 	n := float64(len(samples))
 	c := Change{

@@ -14,7 +14,7 @@ const (
 	numSampledArrangements = 100_000 // Monte Carlo samples above that limit
 )
 
-// Repeats compares a positive run-level figure, with two or more runs per side. The interval is
+// Repeats compares a positive run-level metric, with two or more runs per side. The interval is
 // Welch's. P comes from a permutation test on the difference of mean logarithms, which assumes that
 // runs are exchangeable under the null hypothesis.
 func Repeats(base, new []float64, seed uint64) Change {
@@ -74,7 +74,7 @@ func permutationTest(a, b []float64, seed uint64) float64 {
 	return (1 + numExtreme) / (1 + numSampledArrangements)
 }
 
-// subsetSums visits start plus the sum of each subset of k values.
+// subsetSums calls visit for each subset of k values, with the subset's sum plus start.
 func subsetSums(values []float64, k int, start float64, visit func(float64)) {
 	if k == 0 {
 		visit(start)
@@ -94,7 +94,7 @@ func arrangements(a, b int) float64 {
 	return n
 }
 
-// SmallestP returns the smallest p that a permutation test of a against numNew runs can give.
+// SmallestP returns the smallest p-value that a permutation test can give with these numbers of runs.
 func SmallestP(numBase, numNew int) float64 {
 	if numBase == numNew { // the mirrored arrangement differs as much
 		return 2 / arrangements(numBase, numNew)
@@ -102,12 +102,13 @@ func SmallestP(numBase, numNew int) float64 {
 	return 1 / arrangements(numBase, numNew)
 }
 
-// RunsNeeded returns the runs per side, at least 5, that detect a relative change with 80 % power. It
-// uses the upper 80 % bound of the variance, which few runs often underestimate.
+// RunsNeeded returns the runs per side, at least 5, that detect a relative change with 80 % power. It uses the upper 80
+// % bound of the variance, because a small number of runs often underestimates the variance.
 func RunsNeeded(base, new []float64, numPrimary int, change, level float64) int {
 	const minRuns, maxRuns = 5, 1 << 24
 	baseFreedom, newFreedom := float64(len(base)-1), float64(len(new)-1)
-	pooled := (float64(variance(sortedLogs(base))*baseFreedom) + float64(variance(sortedLogs(new))*newFreedom)) / (baseFreedom + newFreedom)
+	pooled := (float64(variance(sortedLogs(base))*baseFreedom) + float64(variance(sortedLogs(new))*newFreedom)) /
+		(baseFreedom + newFreedom)
 	maxVariance := float64(pooled * varianceBound(baseFreedom+newFreedom))
 	isEnough := func(n int) bool {
 		return float64(n) >= 2*maxVariance*precisionNeeded(float64(2*n-2), numPrimary, change, level) &&

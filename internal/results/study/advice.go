@@ -5,7 +5,8 @@ import (
 	"path/filepath"
 )
 
-// HowToRun returns the remedy that gets a run from a study, given its folder or its result file. It is "" for any other path.
+// HowToRun tells the user how to get a single run out of a study, given the study's folder or result file. It returns
+// "" for any other path.
 func HowToRun(path string) string {
 	if name := filepath.Base(path); name == SweepFile || name == RecommendationFile {
 		path = filepath.Dir(path)

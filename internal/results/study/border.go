@@ -12,7 +12,7 @@ const BucketsAt = "buckets at "
 
 // Border divides the prompts into a short and a long bucket.
 type Border struct {
-	Tokens int `json:"tokens"` // of the longest short prompt
+	Tokens int `json:"tokens"` // the length of the longest prompt in the short bucket
 	// Routing is "strict" or "scored", or "" if the user has chosen the bucket router.
 	Routing string `json:"routing,omitempty"`
 }
@@ -22,11 +22,12 @@ func (b Border) Label() string {
 	return human.Join(", ", fmt.Sprint(BucketsAt, b.Tokens), b.Routing)
 }
 
-// RestoreBorders gives the alternatives of a stored answer their borders. Up to version 0.6.0 they had only labels.
+// RestoreBorders parses each alternative's missing Border from its label. Versions up to 0.6.0 stored only the labels.
 func (r *Recommendation) RestoreBorders() {
 	for i, a := range r.Alternatives {
+		// The label may lack the routing, so one parsed value is enough.
 		var b Border
-		numParsed, _ := fmt.Sscanf(strings.Trim(string(a.Value), `"`), BucketsAt+"%d, %s", &b.Tokens, &b.Routing) // the routing may be absent
+		numParsed, _ := fmt.Sscanf(strings.Trim(string(a.Value), `"`), BucketsAt+"%d, %s", &b.Tokens, &b.Routing)
 		if numParsed > 0 && a.Border == nil {
 			r.Alternatives[i].Border = &b
 		}

@@ -12,13 +12,13 @@ type GPUFacts struct {
 	NodeGPUs   int     `json:"node_gpus"`
 }
 
-// ModelFacts are those of a language model.
+// ModelFacts are the numbers of a language model in the JSON of reprise catalog.
 type ModelFacts struct {
 	Parameters int64   `json:"parameters"`
 	Active     int64   `json:"active_parameters"`
 	Layers     int     `json:"layers"`
 	MoE        bool    `json:"moe"`
-	Experts    int     `json:"experts"` // routed ones in a layer
+	Experts    int     `json:"experts"` // routed experts per layer
 	Images     bool    `json:"images"`
 	Context    int     `json:"context_tokens"`     // 0 if unknown
 	KVBytes    float64 `json:"kv_bytes_per_token"` // in bf16

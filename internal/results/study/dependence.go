@@ -1,24 +1,26 @@
 package study
 
-// Dependence says what becomes of an answer under the opposite of one assumption.
+// Dependence is the result of a sensitivity case: how an answer changes if one of its assumptions is reversed.
 type Dependence struct {
 	Assumption string `json:"assumption"`
-	// Text gives the opposite as a condition, and says what would settle it.
+	// Text states the case as a condition, and says how the user can find out whether it applies.
 	Text string `json:"text"`
-	// Condition is Text without settings, and without what would settle it.
+	// Condition is Text without the settings and without that advice.
 	Condition string `json:"condition,omitempty"`
-	// Settings holds the keys that state the opposite, if it is easier traffic.
+	// Settings holds the configuration keys that produce the case, if it makes the traffic easier.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Harder says that the opposite can only need more GPUs or lower the load. Otherwise it can only do the reverse.
+	// Harder is set if the case can only need more GPUs or lower the highest load. Otherwise it can only do the
+	// reverse.
 	Harder bool `json:"harder"`
 	// Moves says that the answer changes by more than 15 %. If it does not, GPUs or Load repeats the answer.
 	Moves bool `json:"moves"`
-	// A fleet has GPUs, and a highest load has Load. Both are nil if nothing that was tried meets the target.
+	// GPUs is set if the answer is a fleet, and Load if it is a highest load. Both are nil if nothing that was tried
+	// meets the target.
 	GPUs   *float64 `json:"gpus"`
 	Load   *float64 `json:"load"`
-	Trials int      `json:"trials"` // number of trials that the opposite took
-	// Changes has the values, by their axes, in which the fleet of a recommendation then differs.
+	Trials int      `json:"trials"` // the number of trials that the case took
+	// Changes holds, by axis, the values in which the case's fleet differs from the recommended fleet.
 	Changes map[string]string `json:"changes,omitempty"`
-	// Labels are those of the [Knee] of a sweep.
+	// Labels identify the [Knee] that the case belongs to, in a sweep.
 	Labels []string `json:"labels,omitempty"`
 }

@@ -39,10 +39,11 @@ type Shortage struct {
 	Needs  float64        `json:"needs"`  // with the smallest KV cache
 	Excess float64        `json:"excess"` // above the usable memory
 	Fits   []Fit          `json:"fits"`
-	// Layout is the smallest that also holds the stated context, or else the longest request. Only a sweep of one fleet looks for it.
+	// Layout is the smallest layout with room for the model and the configured context, or else the longest request.
+	// Only a sweep of one fleet looks for it.
 	Layout *Instance `json:"layout,omitempty"`
-	// Starts lists the settings with which the servers also start and hold the longest request, perhaps with lowered
-	// defaults. Likewise, only such a sweep looks for them.
+	// Starts lists the settings with which the model fits, and the servers also start and have room for the longest
+	// request, perhaps with lowered defaults. Only a sweep of one fleet looks for them.
 	Starts []Fit `json:"starts,omitempty"`
 }
 
@@ -50,5 +51,5 @@ type Shortage struct {
 type Fit struct {
 	Key   string          `json:"key"`
 	Value json.RawMessage `json:"value"`
-	GPUs  int             `json:"gpus,omitempty"` // of an instance, if the setting changes them
+	GPUs  int             `json:"gpus,omitempty"` // GPUs per instance, if the setting changes their number
 }

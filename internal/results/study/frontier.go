@@ -30,7 +30,8 @@ type FrontierPoint struct {
 	MeanTTFTMs    *float64 `json:"mean_ttft_ms"`
 	Digest        string   `json:"digest"`
 
-	// The price of an output token includes so many prompt tokens, of which a fraction came from the cache.
+	// The price of an output token includes InputPerOutput prompt tokens, of which the fraction CachedShare came from
+	// the cache.
 	InputPerOutput *float64 `json:"input_tokens_per_output_token"`
 	CachedShare    *float64 `json:"cached_share"`
 }
@@ -42,14 +43,14 @@ const (
 	PerUserColumn = "tokens_per_s_per_user"
 )
 
-// PerMillion returns the price of a million tokens that come at a rate per second.
+// PerMillion returns the price of a million tokens, given the hourly price and the throughput.
 func PerMillion(usdPerHour, tokensPerS float64) float64 { return usdPerHour / (0.0036 * tokensPerS) }
 
 // PerUser returns the tokens that a user gets in a second.
 func PerUser(meanTPOTMs float64) float64 { return 1000 / meanTPOTMs }
 
-// tokenColumns derives the three columns above from the others of a row. column returns NaN for a missing figure.
-// tokensPerS is as in [Row].
+// tokenColumns derives [PriceColumn], [PerGPUColumn] and [PerUserColumn] from a row's other columns. The function
+// column looks those up, and returns NaN for a missing value. tokensPerS is as in [Row].
 func tokenColumns(column func(string) float64, tokensPerS float64) (o Object) {
 	rate := cmp.Or(tokensPerS, column(summarykey.OutputThroughput))
 	o.Add(PriceColumn, FiniteOrNil(PerMillion(column("usd_per_hour"), rate)))
@@ -80,7 +81,8 @@ func (o Object) number(key string) float64 {
 	return math.NaN()
 }
 
-// RoundSpeeds lists the tokens per second for a user at which systems are compared, up to the fastest.
+// RoundSpeeds lists the round speeds, in tokens per second per user, at which systems are compared. They ascend, and do
+// not exceed fastest.
 func RoundSpeeds(fastest float64) (list []float64) {
 	for hundredths := 1.0; hundredths <= 100*fastest; hundredths *= 10 {
 		for _, factor := range []float64{1, 1.5, 2, 3, 4, 6, 8} {

@@ -18,18 +18,18 @@ type Purpose string
 
 // The purposes.
 const (
-	Given      Purpose = "given"      // the user has named its settings
-	Searching  Purpose = "search"     // it is a step towards the highest load or the cheapest fleet
-	Confirming Purpose = "confirm"    // it is a longer run of what has passed
-	OnCurve    Purpose = "curve"      // it is a load below the knee, to draw the latencies
-	Assuming   Purpose = "assumption" // it has the opposite of an assumption
-	OfBaseline Purpose = "baseline"   // it has today's fleet
-	OfHeadroom Purpose = "headroom"   // it has the best fleet under more load
-	Checking   Purpose = "check"      // it is any other test of the best fleet, such as one with slower passes
-	OfFrontier Purpose = "frontier"   // it is a point of the frontier
+	Given      Purpose = "given"      // the user chose the trial's settings
+	Searching  Purpose = "search"     // a step towards the highest load or the cheapest fleet
+	Confirming Purpose = "confirm"    // a longer run of a trial that has passed
+	OnCurve    Purpose = "curve"      // a load below the knee, to plot the latencies
+	Assuming   Purpose = "assumption" // a sensitivity case, which reverses an assumption
+	OfBaseline Purpose = "baseline"   // the user's current fleet
+	OfHeadroom Purpose = "headroom"   // the best fleet under more load
+	Checking   Purpose = "check"      // any other test of the best fleet, such as one with slower passes
+	OfFrontier Purpose = "frontier"   // a point of the frontier
 )
 
-// Point is a trial in brief: what a chart of latencies against the load shows of it.
+// Point holds the values of a trial that a chart of latency against load needs.
 type Point struct {
 	Labels  []string `json:"labels,omitempty"` // the values of a sweep's axes, without that of the load
 	Load    *float64 `json:"load"`
@@ -40,7 +40,7 @@ type Point struct {
 	Reason  string   `json:"reason,omitempty"`
 	// Meets is nil for a trial that is refused, or that has not missed the target but did not reach its load.
 	Meets      *bool    `json:"meets"`
-	Overloaded bool     `json:"overloaded,omitempty"` // it misses at any attainment
+	Overloaded bool     `json:"overloaded,omitempty"` // the trial misses the target whatever its attainment
 	Attainment *float64 `json:"attainment"`
 	Latency
 	GPUs          *float64          `json:"gpus"`
@@ -50,13 +50,13 @@ type Point struct {
 	PerUser       *float64          `json:"tokens_per_s_per_user,omitempty"`
 	Expected      *metrics.Expected `json:"expected,omitempty"`
 	Job           *Job              `json:"job,omitempty"`
-	Findings      metrics.Findings  `json:"findings,omitempty"` // only in the points of a sweep that are not slower
+	Findings      metrics.Findings  `json:"findings,omitempty"` // only in a sweep, and not if Slower is set
 
-	// ReasonAdvice is the part of Reason that only a command line can follow.
+	// ReasonAdvice is the part of Reason that applies only on the command line.
 	ReasonAdvice advice.Advice `json:"reason_advice,omitzero"`
 }
 
-// Point returns a row without its labels and its load.
+// Point converts the row to a Point, leaving Labels and Load for the caller to set.
 func (r *Row) Point(target *Target) Point {
 	rate := cmp.Or(r.TokensPerS, r.Figure(summarykey.OutputThroughput))
 	usdPerMillion := FiniteOrNil(r.Figure(summarykey.USDPerMillionOutputTokens))
@@ -88,7 +88,7 @@ func (r *Row) Point(target *Target) Point {
 	}
 }
 
-// Expected returns what real servers would show in place of the trial's means, or nil. Unchecked ranges are left out.
+// Expected returns the ranges in which real servers' means would lie, or nil. Unchecked ranges are left out.
 func (t *Trial) Expected() *metrics.Expected {
 	e := t.StoredRanges()
 	if e != nil && e.Unchecked {
@@ -99,11 +99,13 @@ func (t *Trial) Expected() *metrics.Expected {
 
 // StoredRanges is [Trial.Expected] with the unchecked ranges.
 func (t *Trial) StoredRanges() (e *metrics.Expected) {
-	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Expected).Raw), &e) // most latency models have no ranges
+	// Most latency models have no ranges, and e then stays nil.
+	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Expected).Raw), &e)
 	return e
 }
 
-// Expected is [Trial.Expected], with the ranges that another row has checked.
+// Expected is like [Trial.Expected], but includes unchecked ranges if another row has confirmed them; see
+// [Row].KeepsUp.
 func (r *Row) Expected() *metrics.Expected {
 	if !r.KeepsUp {
 		return r.Trial.Expected()
@@ -116,16 +118,16 @@ func (r *Row) Expected() *metrics.Expected {
 // The kinds of events.
 const (
 	EventTrial  = "trial"  // a trial has ended
-	EventKnee   = "knee"   // a search has found its knee, or the slower one too
+	EventKnee   = "knee"   // a search has found its knee, or also the knee with slower passes
 	EventBest   = "best"   // a fleet is cheaper than those before, but not yet confirmed
 	EventAnswer = "answer" // a fleet is confirmed, and is the answer unless another such event follows
-	EventLoad   = "load"   // a search for the highest load has found a fleet for one, or none
+	EventLoad   = "load"   // a search for the highest load has tried a load, with or without success
 )
 
 // Event is a line of --progress json.
 type Event struct {
 	Event  string   `json:"event"`
-	Trials int      `json:"trials"` // those that have ended
+	Trials int      `json:"trials"` // the number of trials that have ended
 	Point  *Point   `json:"point,omitempty"`
 	Knee   *Knee    `json:"knee,omitempty"`
 	Fleet  *Fleet   `json:"fleet,omitempty"`

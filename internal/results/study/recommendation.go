@@ -15,12 +15,12 @@ type Recommendation struct {
 	Version int      `json:"version"`
 	Target  Target   `json:"target"`
 	Trace   string   `json:"trace,omitempty"`    // how the request log was read
-	NotRead []string `json:"not_read,omitempty"` // its columns that were not read
+	NotRead []string `json:"not_read,omitempty"` // the columns of the log that were not read
 
 	Best         *Fleet `json:"best"`
 	BestMeasured *Fleet `json:"best_measured"` // the best inside the measured region, if Best is outside
 	OneFewer     *Fleet `json:"one_fewer"`     // Best with one instance fewer
-	Baseline     *Fleet `json:"baseline"`      // today's fleet
+	Baseline     *Fleet `json:"baseline"`      // the user's current fleet
 	Closest      *Fleet `json:"closest"`       // if there is no Best
 
 	// These are the whole answer to a question without traffic, a load or an SLO.
@@ -29,22 +29,23 @@ type Recommendation struct {
 
 	Coverage *Coverage `json:"coverage,omitempty"` // nil unless a correction with terms applies
 
-	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best
-	// Command holds the shell commands with which launch.sh starts one instance of each pool. It is "" if one spans nodes.
+	Router string `json:"router,omitempty"` // the real router that launch.sh starts in front of Best
+	// Command holds the shell commands with which launch.sh starts one instance of each pool. It is "" if an instance
+	// spans nodes.
 	Command string `json:"command,omitempty"`
-	// ServerCommand is the whole of a fleet of one process, for the screen.
+	// ServerCommand is the complete command, for the screen, if the fleet is a single process.
 	ServerCommand string `json:"-"`
 	// NoCommand reports that launch.sh has no command for the engine of Best.
 	NoCommand bool `json:"-"`
 	// Speculates reports that the best fleet uses speculative decoding.
 	Speculates bool `json:"-"`
-	// NotWritten names the files that were asked for, and that the verdict withholds.
+	// NotWritten names the requested files that were not written because of the verdict.
 	NotWritten []string `json:"-"`
 
 	Confirmation *Confirmation `json:"confirmation"` // nil without a winner, for a batch job, and for a long trace
 	Comparisons  []Comparison  `json:"comparisons"`
 	CheaperIf    []Saving      `json:"cheaper_if"`          // the cheapest first
-	Maximized    string        `json:"maximized,omitempty"` // the key of MaxLoad
+	Maximized    string        `json:"maximized,omitempty"` // the configuration key whose value MaxLoad is
 	// MaxLoad is the highest scale, rate, concurrency or number of users that --max-gpus serve. It is nil unless that was
 	// asked and some load fits.
 	MaxLoad  *float64        `json:"max_load"`
@@ -85,13 +86,14 @@ type Fleet struct {
 
 	Expected *metrics.Expected `json:"expected,omitempty"`
 
-	// Reason says why the fleet does not meet the SLO, unless its attainment alone does.
+	// Reason says why the fleet does not meet the SLO. It is "" if the attainment alone explains the miss.
 	Reason string `json:"reason,omitempty"`
 
-	// Estimated reports that the figures are those of an excerpt of the traffic, or of a part of the fleet.
+	// Estimated reports that the metrics come from an excerpt of the traffic, or from a part of the fleet.
 	Estimated bool `json:"estimated,omitempty"`
 
-	// Unscaled reports that today's fleet has an autoscaler, but ran at a fixed size. It then gets no verdict.
+	// Unscaled reports that the user's current fleet has an autoscaler, but ran at a fixed size. It then gets no
+	// verdict.
 	Unscaled bool `json:"without_autoscaler,omitempty"`
 
 	Load *metrics.Load `json:"load,omitempty"`
@@ -120,8 +122,8 @@ func (j *Job) Cost() float64 {
 	return optional.Or(j.USD, j.GPUHours)
 }
 
-// Deciding returns the attainment that is compared with the target, which is nil without one. If that is below the
-// mean, scope is "lowest class" or "worst window".
+// Deciding returns the attainment that is compared with the target, or nil if the fleet has no attainment. If the
+// result is below the overall attainment, scope is "lowest class" or "worst window".
 func (f *Fleet) Deciding(t *Target) (attainment *float64, scope string) {
 	switch {
 	case f.Lowest == nil || f.Attainment == nil || *f.Lowest >= *f.Attainment:
@@ -162,15 +164,19 @@ type Confirmation struct {
 	Holds      bool     `json:"holds"`
 	SpanMs     float64  `json:"span_ms"`
 	Attainment *float64 `json:"attainment"`
-	Lowest     *float64 `json:"lowest_attainment"` // the lowest attainment of the classes and the windows that the target names
-	Saturated  bool     `json:"saturated"`
-	// LoadReached reports that the fleet holds, and that the copies have built up their load.
+
+	// Lowest is the lowest attainment of the classes and the windows that the target names.
+	Lowest    *float64 `json:"lowest_attainment"`
+	Saturated bool     `json:"saturated"`
+	// LoadReached reports that the fleet meets the SLO on the repeated traffic, and that the repeats reached the full
+	// load.
 	LoadReached bool `json:"load_reached"`
-	// These are the prices while the traffic goes on. Those of a [Fleet] include the time in which
-	// its last calls end, but the best fleet takes these if they are clearly lower.
+	// These are the steady-state prices, while requests still arrive. The prices of a [Fleet] also include the time in
+	// which its last calls drain, but the best fleet takes the steady-state prices if they are clearly lower.
 	USDPerMillion       *float64 `json:"usd_per_million_output_tokens"`
 	USDPerMillionTokens *float64 `json:"usd_per_million_tokens"`
-	// Replaced is the fleet that won on the given traffic, but did not hold. Its figures are of that traffic.
+	// Replaced is the fleet that won on the given traffic, but failed on the repeated traffic. Its metrics are from the
+	// given traffic.
 	Replaced *Fleet `json:"replaced"`
 }
 
@@ -189,19 +195,19 @@ type Comparison struct {
 	MaxGPUs int `json:"max_gpus"`
 }
 
-// Saving is a fleet that costs less than the best one, but needs levers that the question does not admit.
+// Saving is a fleet that costs less than the best one, but needs optimizations (levers) that the user has not allowed.
 type Saving struct {
 	Levers []string `json:"levers"` // as --also names them
 	Fleet  *Fleet   `json:"fleet"`
 }
 
-// Sensitivity holds the cheapest fleets that were found for other pass times.
+// Sensitivity holds the cheapest fleets that were found with faster, slower or uncalibrated forward passes.
 type Sensitivity struct {
 	Factor       float64 `json:"factor"`
 	Faster       *Fleet  `json:"faster"`
 	Slower       *Fleet  `json:"slower"`
 	Uncalibrated *Fleet  `json:"uncalibrated"`
-	// SlowerChanges has the values of Slower, by their axes, that the best fleet lacks.
+	// SlowerChanges holds, by axis, the values in which Slower differs from the best fleet.
 	SlowerChanges map[string]string `json:"slower_changes,omitempty"`
 }
 
@@ -231,7 +237,7 @@ type Load struct {
 	Lowest     *float64 `json:"lowest_attainment"` // as in [Score]
 	Meets      bool     `json:"meets"`
 	Latency
-	// Repeated reports that the figures are of the traffic repeated, because the load fails only there.
+	// Repeated reports that the metrics come from the repeated traffic, because the load fails only there.
 	Repeated bool `json:"repeated,omitempty"`
 }
 
@@ -241,27 +247,27 @@ type Alternative struct {
 	Axis  string          `json:"axis"`
 	Value json.RawMessage `json:"value"`
 	Fleet *Fleet          `json:"fleet"`
-	// Excluded tells a shape that cannot run from one of which no size meets the target.
+	// Excluded is set if the shape cannot run at all, as opposed to missing the target at every size.
 	Excluded bool `json:"excluded"`
-	// Advisory reports that it cannot win, because the user would have to bring its router.
+	// Advisory reports that the alternative cannot win, because the user would have to supply its router.
 	Advisory bool `json:"advisory,omitempty"`
-	// Asked reports that the user has named the axis, or admitted the lever.
+	// Asked reports that the user has named the axis, or allowed the lever.
 	Asked bool `json:"asked,omitempty"`
-	// Border is what the value stands for if --borders has added it.
+	// Border is the parsed form of Value, if --borders added the alternative.
 	Border *Border `json:"border,omitempty"`
 }
 
 // Search says what was searched.
 type Search struct {
-	Shapes   int         `json:"shapes"` // those that were not excluded
-	Trials   int         `json:"trials"` // up to the proof
+	Shapes   int         `json:"shapes"` // the number of shapes that were not excluded
+	Trials   int         `json:"trials"` // the number of trials up to and including the proof
 	Proven   bool        `json:"proven"` // every cheaper candidate ran on the given traffic and failed
 	MaxGPUs  int         `json:"max_gpus"`
 	Excluded []Exclusion `json:"excluded"`
 	// NotSearched names the default axes that --vary or --space have replaced, and the user's keys that keep a cache small.
 	NotSearched []string `json:"not_searched"`
-	// Brief reports that the question was large, so that only fleets that could win were sought. Skipped then
-	// names the axes whose dearer values were not sized, and the levers that apply but were not priced.
+	// Brief reports that the search space was large, so that only fleets that could win were sought. Skipped then names
+	// the axes whose costlier values were not sized, and the applicable levers whose savings were not computed.
 	Brief   bool     `json:"brief"`
 	Skipped []string `json:"skipped,omitempty"`
 	// Excerpt reports that the margin and the other checks of the best fleet ran on an excerpt of the traffic.
@@ -273,15 +279,16 @@ type Exclusion struct {
 	Reason string `json:"reason"`
 	Shapes int    `json:"shapes"`
 	Remedy string `json:"-"` // if no other GPU or layout helps
-	// Advice is the part of Reason that only a command line can follow.
+	// Advice is the part of Reason that applies only on the command line.
 	Advice advice.Advice `json:"advice,omitzero"`
 }
 
-// Edit says how the user's deployment files become the best fleet. It holds nothing of their text.
+// Edit describes the changes that make the user's deployment files run the best fleet. It holds none of the files'
+// text.
 type Edit struct {
 	Files   []string `json:"files"`
 	Written string   `json:"written,omitempty"` // the edited file
-	Lines   int      `json:"lines"`             // in which that differs
+	Lines   int      `json:"lines"`             // the number of lines in which the edited file differs
 	Changes []string `json:"changes"`           // a sentence for each edit
 	ByHand  []string `json:"by_hand"`           // a sentence for each step that is left to the user
 	// KeepsRouter says that the files have a router, and that its policy is the best fleet's.
@@ -294,6 +301,5 @@ func EndRange(endMs float64, e *metrics.Expected) string {
 		return ""
 	}
 	rate := e.Output
-	return human.Duration(endMs*rate.Predicted/rate.High) + " to " +
-		human.Duration(endMs*rate.Predicted/rate.Low)
+	return human.Duration(endMs*rate.Predicted/rate.High) + " to " + human.Duration(endMs*rate.Predicted/rate.Low)
 }

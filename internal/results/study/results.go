@@ -61,7 +61,7 @@ func (o *Object) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// LabelJSON returns the label of a value as JSON: a number or a truth value as it is, and all else as text.
+// LabelJSON encodes an axis value's label: numbers and booleans as they are, and anything else as a JSON string.
 func LabelJSON(label string) json.RawMessage {
 	kind := gjson.Parse(label).Type
 	needsNoQuotes := kind == gjson.Number || kind == gjson.True || kind == gjson.False
@@ -76,7 +76,7 @@ func LabelJSON(label string) json.RawMessage {
 type Results struct {
 	Axes   []string
 	Rows   []Row
-	Target *Target // nil if the trials were not judged
+	Target *Target // nil if the trials were not checked against a target
 }
 
 // Row is a trial and its place in the grid.
@@ -86,12 +86,13 @@ type Row struct {
 	AtLoad   float64  // the value of a sweep's last axis, if that is a load
 	// Unreached says that the trial did not have the load of this row, so it cannot pass.
 	Unreached bool
-	// TokensPerS, if above 0, is a better estimate of the output's rate than that of the summary.
+	// TokensPerS, if above 0, is a better estimate of the output throughput than the summary's.
 	TokensPerS float64
 	// Longer says that the trial is the longer run that confirms a load.
 	Longer  bool
 	Purpose Purpose // "" in the rows of a recommendation
-	// KeepsUp says that another row shows the unchecked error ranges of this one to hold.
+	// KeepsUp says that the fleet kept up at a sufficiently higher load in another row, which confirms this row's
+	// unchecked error ranges.
 	KeepsUp bool
 	*Trial
 	Held error // says which conditions of --fail-on hold in the trial
@@ -100,7 +101,7 @@ type Row struct {
 // WouldNotStart is the reason in the row of a trial that ran, but whose servers would not start.
 const WouldNotStart = "would not start"
 
-// meetsTarget returns whether a row meets a target, which may be nil, or nil if its trial does not tell.
+// meetsTarget returns the value of the column "meets". It is nil if target is nil or the trial is inconclusive.
 func (r *Row) meetsTarget(target *Target) *bool {
 	if target == nil {
 		return nil
@@ -115,7 +116,7 @@ func (r *Row) factsAtLoad(target *Target) slo.Facts {
 	return f
 }
 
-// WhyNotMet says why the column meets of a row is not true, or returns "".
+// WhyNotMet says why the column "meets" of a row is not true, or returns "".
 func (r *Row) WhyNotMet(target *Target) string {
 	if r.Status != OK {
 		return "the trial has no result: " + r.Reason
@@ -126,13 +127,13 @@ func (r *Row) WhyNotMet(target *Target) string {
 // LongerColumn is true in the rows that have [Row].Longer. Results without such rows lack it.
 const LongerColumn = "longer_run"
 
-// TrialColumns are the columns of results.csv between the axes and the figures of the summary.
+// TrialColumns are the columns of results.csv between the axes and the metrics of the summary.
 var TrialColumns = []string{"status", "reason", "gpus", "usd_per_hour", "attainment", "meets", "digest"}
 
 // ReuseColumn holds the fraction of the prompt tokens that came from a cache.
 const ReuseColumn = summarykey.CacheHitRatio
 
-// LowestColumn follows the figures in results.csv. It holds [Score].Lowest.
+// LowestColumn follows the summary's metrics in results.csv. It holds [Score].Lowest.
 const LowestColumn = "lowest_attainment"
 
 // rowColumns returns the columns that a row has values for.
@@ -141,13 +142,7 @@ func (r *Results) rowColumns(row *Row) (columns Object) {
 		columns = append(columns, Member{r.Axes[i], LabelJSON(label)})
 	}
 	for i, value := range []any{
-		row.Status,
-		row.Reason,
-		row.GPUs,
-		row.USDPerHour,
-		row.Attainment,
-		row.meetsTarget(r.Target),
-		row.Digest,
+		row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, row.meetsTarget(r.Target), row.Digest,
 	} {
 		columns.Add(TrialColumns[i], value)
 	}
@@ -266,7 +261,8 @@ func (r Record) Number(column string) float64 {
 	return v
 }
 
-// Records returns the rows as [ReadRecords] would read them, but of the summary's figures only the named ones.
+// Records returns the rows as [ReadRecords] would read them, but only with the axes, the [TrialColumns] and the columns
+// in metricKeys.
 func (r *Results) Records(metricKeys ...string) []Record {
 	columns := slices.Concat(r.Axes, TrialColumns, metricKeys)
 	records := make([]Record, len(r.Rows))

@@ -7,15 +7,15 @@ type ModelSize struct {
 	// Quantized holds the weights in fp8 and int4, where those formats are smaller than the checkpoint's.
 	Quantized map[string]float64 `json:"quantized_weights,omitempty"`
 	Context   int                `json:"context"`
-	Cache     float64            `json:"kv_cache"` // of one request with Context tokens
+	Cache     float64            `json:"kv_cache"` // the KV cache of one request with Context tokens
 
 	GGUF string `json:"gguf,omitempty"` // the quantization of a GGUF checkpoint, such as Q4_K_M
-	// CacheType says what Cache was counted in, such as q8_0, if the command of llama.cpp or Ollama names a type.
+	// CacheType is the data type assumed for Cache, such as q8_0, if the command of llama.cpp or Ollama names one.
 	CacheType string `json:"kv_cache_type,omitempty"`
-	// Speeds holds the output tokens per second of one request to that checkpoint, by the name of the GPU.
+	// Speeds holds the output tokens per second of a single request to the GGUF checkpoint, by the name of the GPU.
 	Speeds map[string]float64 `json:"tokens_per_s,omitempty"`
 
-	Text string `json:"text"` // all of this for people
+	Text string `json:"text"` // a description of the other fields for the user
 }
 
 // Smallest holds the smallest instances of a model on one GPU type.
@@ -26,7 +26,7 @@ type Smallest struct {
 	Server
 	// Given reports that the layout is the user's, and was not searched for.
 	Given bool `json:"given_layout,omitempty"`
-	// Quantized has the formats of [ModelSize].Quantized.
+	// Quantized holds the smallest instance for each format of [ModelSize].Quantized.
 	Quantized map[string]Instance `json:"quantized,omitempty"`
 
 	// Refused is the layout of the user's command or deployment, with the reason why it does not start as it stands.
@@ -39,12 +39,12 @@ type Smallest struct {
 	FP8Cache *Server `json:"fp8_kv_cache,omitempty"`
 }
 
-// Server is an instance with its figures.
+// Server is an instance with its context limit and its speed.
 type Server struct {
 	Instance
 	LongestContext int     `json:"longest_context,omitempty"`
 	TokensPerS     float64 `json:"tokens_per_s,omitempty"` // of output, for a single user
-	Tight          bool    `json:"tight_memory,omitempty"` // the error of the estimate matters to its KV cache
+	Tight          bool    `json:"tight_memory,omitempty"` // the memory estimate's error matters to the KV cache's size
 }
 
 // Instance is a layout with which a server starts. If there is none, only Reason is set.

@@ -32,17 +32,20 @@ type Sweep struct {
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System; in a search, at the first given load
 	Load        *metrics.Load        `json:"load,omitempty"`        // the load of that trial, unless the load varies
 	Assumed     *metrics.Assumed     `json:"assumed,omitempty"`     // the assumed traffic of the first trial, if the load varies
-	// Points has the trials in brief if they are jobs, or the last axis is a load: first the rows, and then the slower ones.
+	// Points summarizes the trials if they are jobs, or if the last axis is a load. The points of Rows come first,
+	// followed by the trials with slower forward passes.
 	Points []Point `json:"points,omitempty"`
-	// SlowerFactor is how many times as long the passes of the slower points take; 0 without --model-error.
+	// SlowerFactor multiplies the forward pass times of the slower points. It is 0 without --model-error.
 	SlowerFactor float64 `json:"slower_factor,omitempty"`
-	// Repairs are the lower defaults with which the servers would start, if they do not and only their load varies.
+	// Repairs are lowered defaults with which the servers would start. They are set if the servers do not start as
+	// configured, and only the load varies.
 	Repairs []Repair `json:"repairs,omitempty"`
-	// LongestRequest bounds the tokens of a prompt and its output. It is set if only the load varies, and the servers would
-	// not start or reject requests. Layout is then the smallest that holds such a request, if theirs does not.
+	// LongestRequest bounds the tokens of a prompt and its output. It is set if only the load varies, and the servers
+	// would fail to start or would reject requests. If their layout has no room for such a request, Layout is the
+	// smallest layout that has.
 	LongestRequest int       `json:"longest_request,omitempty"`
 	Layout         *Instance `json:"layout,omitempty"`
-	// Job says that each trial had a fixed amount of work, so that the time of its end is a result.
+	// Job says that each trial had a fixed amount of work, so that its end time measures the fleet's speed.
 	Job bool `json:"job,omitempty"`
 	// Unfinished says that a live sweep ended before its last load.
 	Unfinished bool `json:"unfinished,omitempty"`
@@ -89,7 +92,7 @@ type Knee struct {
 	Labels   []string `json:"labels"` // values of the other axes
 	Settings Object   `json:"settings"`
 	Fails    *float64 `json:"fails"` // the lowest load that fails; nil if none does
-	Meets    *float64 `json:"meets"` // the load before it; nil if there is none
+	Meets    *float64 `json:"meets"` // the last load that passes before Fails; nil if there is none
 	// Unreached is the load that ended the series because its trial did not reach it. Fails is then nil.
 	Unreached *float64 `json:"not_reached,omitempty"`
 	Searched  bool     `json:"searched,omitempty"` // the loads come from a search for the highest one
@@ -100,7 +103,7 @@ type Knee struct {
 	Slower *Knee  `json:"slower,omitempty"` // the knee of the slower points
 }
 
-// Read reads the JSON file of a schema into v.
+// Read decodes a JSON file into v, after checking that it has the given schema and the current version.
 func Read(path, schema string, v any) error {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -30,7 +30,8 @@ func (t *Target) Reaches(attainment float64) bool {
 	return slo.Facts{Lowest: attainment}.Judge(t.Attain) == slo.Met
 }
 
-// LowestOf says what an attainment below the mean can be that of, or returns "" if the mean decides.
+// LowestOf returns a label for the part of a run whose attainment decides, such as "lowest class". It returns "" if the
+// overall attainment decides.
 func (t *Target) LowestOf() string {
 	switch byClass := t.SLA.OwnTargets() != nil; {
 	case byClass && t.WindowMs != nil:
@@ -43,7 +44,8 @@ func (t *Target) LowestOf() string {
 	return ""
 }
 
-// Percentile names the highest percentile of a summary that the target bounds, such as p95.
+// Percentile names the highest of a summary's percentiles, such as p95, that does not exceed Attain. It is at least
+// p50, and p99 without an SLA.
 func (t *Target) Percentile() string {
 	for _, percent := range []int{99, 95, 90, 75} {
 		if t.SLA == nil || t.Attain >= float64(percent)/100 {
@@ -79,19 +81,21 @@ type Trial struct {
 	Reason     string   `json:"reason"`
 	GPUs       *float64 `json:"gpus"` // the mean, if the fleet scales
 	USDPerHour *float64 `json:"usd_per_hour"`
-	// Calls counts those that ended before the trial did. It measures work, and how far an aborted trial got.
+	// Calls counts the calls that ended before the trial did. It measures work, and how far an aborted trial got.
 	Calls int `json:"calls,omitempty"`
 	// MostlyTPOT reports that more calls missed the bound on TPOT than that on TTFT, also in an aborted trial.
 	MostlyTPOT bool `json:"mostly_tpot,omitempty"`
-	// FullPool is "prefill" or "decode" if that pool keeps a split from sustaining its rate, as a run at full load has shown.
+	// FullPool is "prefill" or "decode" if a run at full load has shown that this pool keeps a disaggregated fleet from
+	// sustaining its rate.
 	FullPool string `json:"full_pool,omitempty"`
-	// Drained reports that the fleet fell wholly idle between its busiest period and the last arrival, or
-	// for a quarter of an hour between any two, or that the load in the fleet fell to half after that period.
+	// Drained reports one of three things: the fleet fell completely idle between its busiest period and the last
+	// arrival; it was idle for a quarter of an hour between two arrivals; or the load in the fleet fell to half after
+	// the busiest period.
 	Drained bool `json:"drained,omitempty"`
 	Score
 	Summary json.RawMessage `json:"summary,omitempty"` // summary.json without the instances
 
-	// ReasonAdvice is the part of Reason that only a command line can follow.
+	// ReasonAdvice is the part of Reason that applies only on the command line.
 	ReasonAdvice advice.Advice `json:"reason_advice,omitzero"`
 }
 
@@ -100,7 +104,7 @@ func (t *Trial) FindingOfReason(code, opening string) metrics.Finding {
 	return metrics.Finding{Code: code, Text: opening + ": " + t.Reason + ".", Advice: t.ReasonAdvice}
 }
 
-// Score says how a run did against its SLA. The attainments are nil without an SLA or without such calls.
+// Score says how a run did against its SLA. An attainment is nil without an SLA, or if it would cover no calls.
 type Score struct {
 	Attainment  *float64 `json:"attainment"`
 	WorstWindow *Window  `json:"worst_window"`
@@ -116,7 +120,9 @@ type Score struct {
 	Queue *metrics.Queue `json:"standing_queue,omitempty"`
 
 	MissedPeak *metrics.Quarter `json:"missed_peak,omitempty"` // the window of the finding peak_missed
-	Logged     *metrics.Logged  `json:"logged,omitempty"`      // the logged figures of today's fleet, if its log has measured times
+
+	// Logged holds the metrics in the log of the user's current fleet, if that log has measured times.
+	Logged *metrics.Logged `json:"logged,omitempty"`
 }
 
 // Window is a period of arrivals.
@@ -135,7 +141,7 @@ type Misses struct {
 	Tasks        int64 `json:"tasks,omitempty"` // counts tasks that missed their bounds, not calls
 }
 
-// Facts returns what the verdict on a trial depends on. Without an SLA, it must have served every call.
+// Facts returns what the verdict on a trial depends on. Without an SLA, a trial must have served every call to pass.
 func (t *Trial) Facts(target *Target) slo.Facts {
 	f := slo.FactsOfFindings(t.Findings()...)
 	f.Overloaded = t.isOverloaded()
@@ -153,7 +159,8 @@ func (t *Trial) Facts(target *Target) slo.Facts {
 
 func (t *Trial) isOverloaded() bool { return t.Saturated || t.Queue != nil }
 
-// Strain is [metrics.Summary.Strain] for a trial. A [Trial.Brief] has no buckets, so its finding stands for their periods.
+// Strain is [metrics.Summary.Strain] for a trial. [Trial.Brief] drops the buckets with their periods of overload, so
+// the finding "overload" is used instead.
 func (t *Trial) Strain() metrics.Strain {
 	switch {
 	case t.isOverloaded():
@@ -166,12 +173,13 @@ func (t *Trial) Strain() metrics.Strain {
 	return metrics.Peaked
 }
 
-// Verdict judges a trial.
+// Verdict checks the trial against a target.
 func (t *Trial) Verdict(target *Target) slo.Verdict {
 	return t.Facts(target).Judge(target.Attain)
 }
 
-// Meets reports whether a search may go on with a trial. If it has lacked its load, a longer run decides.
+// Meets reports whether a search may treat the trial as passing. That includes a trial that passed without reaching its
+// load, for which a longer run decides.
 func (t *Trial) Meets(target *Target) bool { return t.Verdict(target) >= slo.Unreached }
 
 // Reached reports whether a trial that ran had the load that was asked for.
@@ -183,15 +191,16 @@ func (t *Trial) Undecided() bool {
 	return t.Load != nil && t.Load.WindowS != nil && *t.Load.WindowS == 0 && !t.Saturated
 }
 
-// MissesAnyway reports whether a trial that did not reach its load shows that it would miss the target
-// there too: the rest of the load would only add to it. Slots without a task are simply another load.
+// MissesAnyway reports whether a trial that did not reach its load would also miss the target at the full load, since
+// more load only makes a miss worse. It is false if a closed loop had too few tasks to fill its slots, which is simply
+// a different load.
 func (t *Trial) MissesAnyway(target *Target) bool {
 	l := t.Load
 	emptySlots := l.PeakTasks != nil && *l.PeakTasks < *l.Concurrency
 	return !t.Meets(target) && !emptySlots && !t.Undecided()
 }
 
-// FailsByStart reports whether the trial misses the target only in the common start of its closed loop.
+// FailsByStart reports whether the trial misses the target only because all clients of its closed loop start at once.
 func (t *Trial) FailsByStart(target *Target) bool {
 	if t.Status != OK || t.Attainment == nil || t.Load == nil || t.Load.Start == nil {
 		return false
@@ -200,14 +209,14 @@ func (t *Trial) FailsByStart(target *Target) bool {
 	return !target.Reaches(*t.Attainment) && (later == nil || target.Reaches(*later))
 }
 
-// SacrificesLongPrompts reports whether the trial spends the misses that the target allows on its longest prompts.
+// SacrificesLongPrompts reports whether the trial's misses are concentrated on its longest prompts.
 func (t *Trial) SacrificesLongPrompts(target *Target) bool {
 	return t.LongPrompts != nil && t.Attainment != nil &&
 		sacrificesLongest(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests))
 }
 
-// sacrificesLongest checks the attainment of the longest twentieth of some calls. They are sacrificed if they
-// miss clearly more often than the target allows, and several times as often as all calls do.
+// sacrificesLongest reports whether the 5 % of the calls with the longest prompts miss clearly more often than the
+// target allows, and several times as often as all calls do.
 func sacrificesLongest(longAttainment, overallAttainment, target, numCalls float64) bool {
 	const minMissFraction, minMisses, timesAllowed, timesAll, rounding = 0.1, 2, 2, 4, 1e-9
 	missed := 1 - longAttainment + rounding
@@ -215,8 +224,8 @@ func sacrificesLongest(longAttainment, overallAttainment, target, numCalls float
 	return missesOften && missed >= timesAll*(1-overallAttainment)
 }
 
-// Brief returns a copy with only those parts of the summary that the rows of a sweep need: its single
-// values, its findings, its deployments, its error ranges and the unread columns.
+// Brief returns a copy with only the parts of the summary that the rows of a sweep need: the top-level scalars, the
+// findings, the deployments, the error ranges and the unread columns.
 func (t *Trial) Brief() *Trial {
 	brief := *t
 	if t.Summary == nil {
@@ -245,7 +254,7 @@ func (t *Trial) Figure(path string) float64 {
 	return math.NaN()
 }
 
-// SettledMs returns how long traffic must last for the queues of a trial to settle: 20 times the p90 of a call.
+// SettledMs returns how long traffic must last for the queues of a trial to settle: 20 times the p90 of E2E.
 func (t *Trial) SettledMs() float64 { return 20 * t.Figure(summarykey.P90E2EMs) }
 
 // Job returns the end and the cost of a trial's fixed amount of work, or nil for any other load.
@@ -277,22 +286,24 @@ func (t *Trial) Trace() string { return gjson.GetBytes(t.Summary, summarykey.Tra
 
 // Deployments says what each pool ran.
 func (t *Trial) Deployments() (list []metrics.Deployment) {
-	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Deployments).Raw), &list) // without a summary there are none
+	// Without a summary, decoding fails and the list stays nil.
+	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Deployments).Raw), &list)
 	return list
 }
 
 // Findings returns the findings of the run.
 func (t *Trial) Findings() (findings metrics.Findings) {
-	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Findings).Raw), &findings) // without a summary there are none
+	// Without a summary, decoding fails and the findings stay nil.
+	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, summarykey.Findings).Raw), &findings)
 	return findings
 }
 
-// FindingsUnder returns the findings that hold under the target of a study, which the run did not know. A peak that has
-// passed is left out, because the attainment shows it, and so are the explanations of misses that the target allows.
+// FindingsUnder adapts the run's findings to a study's target, which the run did not know. It drops the finding about a
+// temporary overload, which the attainment already reflects, and the explanations of misses that the target allows.
 func (t *Trial) FindingsUnder(target *Target) metrics.Findings {
 	overruled := map[string]bool{"overload": !t.isOverloaded(), "common_start": true, "long_prompts": t.Meets(target)}
 	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return overruled[f.Code] })
-	if t.Queue != nil && !findings.Has("overload") { // the run took itself for a job, but the study tests its load
+	if t.Queue != nil && !findings.Has("overload") { // the run counted as a batch job, but the study tests it as a load
 		findings.Add("overload", "%v", t.Queue)
 	}
 	if t.FailsByStart(target) {
@@ -301,19 +312,19 @@ func (t *Trial) FindingsUnder(target *Target) metrics.Findings {
 	return findings
 }
 
-// WithFindings returns a copy of a completed trial whose summary has other findings.
+// WithFindings returns a copy of a completed trial, with the findings in its summary replaced.
 func (t *Trial) WithFindings(findings metrics.Findings) *Trial {
 	var summary Object
 	_ = summary.UnmarshalJSON(t.Summary) // it cannot fail
 	summary = slices.DeleteFunc(summary, func(m Member) bool { return m.Key == "findings" })
 	summary.Add("findings", findings)
 	other := *t
-	other.Summary, _ = summary.MarshalJSON() // nor can this
+	other.Summary, _ = summary.MarshalJSON() // it cannot fail
 	return &other
 }
 
-// Pressure returns the largest fraction of a latency bound that a completed trial takes at the target's percentile.
-// The end of a batch job counts against its deadline.
+// Pressure returns a completed trial's largest ratio of a latency, at the target's percentile, to its bound. For a
+// batch job that arrives at once and has a deadline, it returns the ratio of the end time to the deadline.
 func (t *Trial) Pressure(target *Target) (fraction float64) {
 	sla := target.SLA
 	if deadlineMs := cmp.Or(sla.MakespanMs, sla.E2EMs); deadlineMs != nil && t.Job() != nil && t.Load.SpanS == 0 {

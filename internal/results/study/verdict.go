@@ -7,8 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// ApplyVerdict weighs the findings of a recommendation, and makes the best fleet the closest one if a
-// void says that it is no answer. Such a fleet gets no margin, purchase or edit.
+// ApplyVerdict caps the weight of each finding. If a void finding remains, the best fleet is no answer: it moves from
+// Best to Closest, and gets no margin, purchase or edit. Otherwise it gets its steady-state prices, if those are
+// clearly lower.
 //
 // A search calls it once its winner is confirmed, and a reader calls it on a stored result, which an
 // older version may have written. A second call changes nothing.
@@ -49,7 +50,7 @@ func (r *Recommendation) ApplyVerdict() {
 		Findings:     r.Findings,
 	}
 	voided.Search.Proven = false
-	if r.Refuted() && r.CheaperIf != nil { // a lever can make a fleet hold, but cannot build up a load
+	if r.Refuted() && r.CheaperIf != nil { // a lever can fix a failed confirmation, but not an unreached load
 		voided.CheaperIf = r.CheaperIf
 	}
 	*r = voided
@@ -61,11 +62,11 @@ func (r *Recommendation) Refuted() bool { return r.Confirmation != nil && !r.Con
 // maxWeight returns the highest weight that a finding can have in this recommendation, given the facts that it states.
 func (r *Recommendation) maxWeight(facts slo.Facts) metrics.Weight {
 	switch {
-	case facts.NoStart && r.Baseline != nil: // the search itself tries no such fleet
+	case facts.NoStart && r.Baseline != nil: // this concerns the baseline, since the search only tries fleets that start
 		return metrics.Caution
 	case !facts.Unreached || r.Best == nil:
 		return metrics.Void
-	case r.Best.Load == nil || r.Best.Load.Reached: // so it concerns a higher load, such as the margin's
+	case r.Best.Load == nil || r.Best.Load.Reached: // the finding concerns a higher load, such as the margin's
 		return metrics.Caution
 	case r.Confirmation != nil && r.Confirmation.LoadReached:
 		return metrics.Note
@@ -73,8 +74,8 @@ func (r *Recommendation) maxWeight(facts slo.Facts) metrics.Weight {
 	return metrics.Void
 }
 
-// useSteadyPrices gives the best fleet the prices of a token while the traffic goes on, if those are
-// clearly lower. On a short trace the fleet is nearly idle while its last calls end.
+// useSteadyPrices gives the best fleet the confirmation's steady-state token prices, if those are clearly lower. A
+// short trace overstates the prices, because the fleet is nearly idle while its last calls drain.
 func (r *Recommendation) useSteadyPrices() {
 	const maxPriceRatio = 0.97
 	c := r.Confirmation
@@ -85,7 +86,7 @@ func (r *Recommendation) useSteadyPrices() {
 	}
 }
 
-// WarnOfMixedCalibrations warns if some pools that are shown together have the calibrations of several engines.
+// WarnOfMixedCalibrations warns if pools that are shown together were calibrated for different engines.
 func WarnOfMixedCalibrations(pools []metrics.Deployment) (findings metrics.Findings) {
 	first := ""
 	for _, d := range pools {

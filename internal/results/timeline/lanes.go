@@ -6,7 +6,7 @@ import "github.com/reprise-sim/reprise/internal/base/minheap"
 // zero value is ready to use.
 type Lanes struct {
 	Count      int
-	busy, free minheap.Of[laneEntry] // by the end of their interval; by number
+	busy, free minheap.Of[laneEntry] // busy lanes are keyed by the end of their interval, free lanes by number
 }
 
 // Take returns the lane of an interval. Intervals must come in order of their starts.

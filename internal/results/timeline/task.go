@@ -42,9 +42,9 @@ func Observe(r *metrics.Row) Observed {
 	return Observed{r.ArrivalMs, r.FirstMs, r.EndMs, r.Status == metrics.Completed}
 }
 
-// PlaceTask puts the nodes of a task on the clock of a run. A run only waits for recorded tools, so
-// their times follow from the observed nodes, the edges, and their durations ÷ speedup.
-// Nodes that never started are left out.
+// PlaceTask returns the nodes of a task with their times in a run. A run does not execute recorded tools but only waits
+// for their duration, so their times are derived from the observed nodes, the edges, and the durations ÷ speedup. Nodes
+// that never started are left out.
 func PlaceTask(t *trace.Task, speedup float64, observed map[string]Observed) Task {
 	times := make([]Observed, len(t.Nodes))
 	place := func(releaseMs float64) (firstDelayMs float64) {
@@ -53,8 +53,7 @@ func PlaceTask(t *trace.Task, speedup float64, observed map[string]Observed) Tas
 			n := &t.Nodes[i]
 			dueMs := releaseMs + n.NotBeforeMs/speedup
 			for _, e := range n.After {
-				dueMs = max(dueMs,
-					edgeFireMs(e, &t.Nodes[e.From], times[e.From])+e.DelayMs/speedup)
+				dueMs = max(dueMs, edgeFireMs(e, &t.Nodes[e.From], times[e.From])+e.DelayMs/speedup)
 			}
 
 			o, isObserved := observed[n.ID]
@@ -84,7 +83,8 @@ func PlaceTask(t *trace.Task, speedup float64, observed map[string]Observed) Tas
 	return placed
 }
 
-// edgeFireMs returns when an edge fires, or NaN if it never does. Output positions are interpolated.
+// edgeFireMs returns when an edge fires, or NaN if it never does. The time of an output token is interpolated between
+// the first token and the end.
 func edgeFireMs(e trace.Edge, source *trace.Node, o Observed) float64 {
 	switch {
 	case e.Trigger == trace.Dispatch:
@@ -92,8 +92,7 @@ func edgeFireMs(e trace.Edge, source *trace.Node, o Observed) float64 {
 	case !o.Completed:
 		return math.NaN()
 	case e.Trigger == trace.Output && e.AtOutput < source.OutputTokens && !math.IsNaN(o.FirstMs):
-		return o.FirstMs +
-			(o.EndMs-o.FirstMs)*float64(e.AtOutput-1)/float64(source.OutputTokens-1)
+		return o.FirstMs + (o.EndMs-o.FirstMs)*float64(e.AtOutput-1)/float64(source.OutputTokens-1)
 	}
 	return o.EndMs
 }
@@ -101,9 +100,7 @@ func edgeFireMs(e trace.Edge, source *trace.Node, o Observed) float64 {
 // Task adds a task. Tasks may come in any order.
 func (w *Writer) Task(t Task) {
 	if len(t.Steps) > 0 && w.window.Touches(t.Span()) {
-		slices.SortStableFunc(t.Steps, func(a, b Step) int {
-			return cmp.Compare(a.StartMs, b.StartMs)
-		})
+		slices.SortStableFunc(t.Steps, func(a, b Step) int { return cmp.Compare(a.StartMs, b.StartMs) })
 		w.tasks = append(w.tasks, t)
 	}
 }
@@ -124,8 +121,7 @@ func (w *Writer) writeTasks() {
 				tracks = append(tracks, p.takeLane(start, end))
 				p.writeSlice(tracks[n], "task", t.ID, start, end, "")
 			}
-			p.writeSlice(tracks[n], s.Kind.String(),
-				cmp.Or(s.Name, s.ID), s.StartMs, s.EndMs, "")
+			p.writeSlice(tracks[n], s.Kind.String(), cmp.Or(s.Name, s.ID), s.StartMs, s.EndMs, "")
 		}
 	}
 }

@@ -116,8 +116,9 @@ func (p *Process) takeLane(start, end float64) int {
 	return firstLane + n
 }
 
-// writeSlice writes an interval. Perfetto does not support slices that overlap without nesting
-// (google/perfetto#4280), so a duration is the difference of two rounded times.
+// writeSlice writes an interval. Perfetto does not support slices that overlap without nesting (google/perfetto#4280).
+// The duration is therefore the difference of the rounded end and start, so that rounding cannot make adjacent slices
+// overlap.
 func (p *Process) writeSlice(track int, category, name string, start, end float64, args string) {
 	from := metrics.Nanoseconds(start)
 	ns := metrics.Nanoseconds(end) - from
@@ -148,16 +149,15 @@ func (p *Process) Pass(pass Pass) {
 		fmt.Sprintf(`"prefill_tokens":%d,"decodes":%d`, pass.PrefillTokens, pass.Decodes))
 }
 
-// Request writes a request with its phases inside. Requests must come in order of arrival.
-// A request with a hand-off is on its prefill instance too, until that releases its blocks.
+// Request writes a request with its phases inside. Requests must come in order of arrival. A request with a hand-off
+// also appears on its prefill instance, until that instance releases the request's blocks.
 func (w *Writer) Request(bucket string, r *metrics.Row) {
 	if h := r.Handoff; h != nil && w.window.Touches(r.ArrivalMs, h.ReleasedMs) {
 		w.Process(InstanceName(bucket, metrics.PrefillPool.String(), int(h.PrefillInstance))).
 			writeRequest(r, h.ReleasedMs)
 	}
 	if w.window.Touches(r.ArrivalMs, r.EndMs) {
-		w.Process(InstanceName(bucket, r.Pool().String(), int(r.Instance))).
-			writeRequest(r, r.EndMs)
+		w.Process(InstanceName(bucket, r.Pool().String(), int(r.Instance))).writeRequest(r, r.EndMs)
 	}
 }
 
@@ -188,8 +188,14 @@ type phase struct {
 
 func phasesOf(r *metrics.Row) []phase {
 	if h := r.Handoff; h != nil {
-		return []phase{{"routing", r.SubmitMs}, {"queue", r.AdmitMs}, {"prefill", h.HeldMs}, {"reserve", h.ReservedMs},
-			{"transfer", h.ActivatedMs}, {"decode queue", h.DecodeAdmitMs}, {"decode", r.LastMs}}
+		return []phase{
+			{"routing", r.SubmitMs},
+			{"queue", r.AdmitMs},
+			{"prefill", h.HeldMs},
+			{"reserve", h.ReservedMs},
+			{"transfer", h.ActivatedMs},
+			{"decode queue", h.DecodeAdmitMs},
+			{"decode", r.LastMs}}
 	}
 	return []phase{
 		{"routing", r.SubmitMs},

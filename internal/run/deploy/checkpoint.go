@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 )
 
-// noteCheckpoint says what the size of the checkpoint's files does to the memory of the weights.
+// noteCheckpoint notes how the size of the checkpoint's files changes the estimated memory of the weights.
 func (r *resolver) noteCheckpoint() {
 	const key = "latency.checkpoint_bytes"
 	sharded := r.Sharded
@@ -20,6 +20,5 @@ func (r *resolver) noteCheckpoint() {
 		effect = fmt.Sprintf("so the layers take %.2f times their estimated memory", scale)
 	}
 	size := cmp.Or(r.Latency.CheckpointBytes, r.Checkpoint().CheckpointBytes)
-	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("%s: %.1f GB, %s",
-		key, float64(size)/1e9, effect))
+	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("%s: %.1f GB, %s", key, float64(size)/1e9, effect))
 }

@@ -17,22 +17,16 @@ func refusedBy(function string, traits ...trait) refusedCombination {
 	return refusedCombination{function, traits}
 }
 
-// refusedCombinations holds what vLLM 0.36 and SGLang 1.0 refuse, by backend. A row with a trait of a pair applies to
-// the decode pool. SGLang's pools are taken to have its default backend, Mooncake.
+// refusedCombinations holds what vLLM 0.36 and SGLang 1.0 refuse, by backend. A row with a [pairTrait] is checked on
+// the decode pool. SGLang's pools are assumed to use its default transfer backend, Mooncake.
 var refusedCombinations = map[string][]refusedCombination{
 	"vllm": {
-		refusedBy(
-			"ModelConfig.verify_with_parallel_config",
-			modelIn("inkling2 inkling2_loop mistral_large4"),
-			pipelineStages,
-		),
+		refusedBy("ModelConfig.verify_with_parallel_config",
+			modelIn("inkling2 inkling2_loop mistral_large4"), pipelineStages),
 		refusedBy("SpeculativeConfig.__post_init__", modelIn("deepseek_v41"), draftMethodIn("mtp")),
 		refusedBy("VllmConfig._resolve_and_verify_engram_config", modelIn("deepseek_v41 hy_v4_flash"), twoBatchOverlap),
-		refusedBy(
-			"MambaStateDtypeCalculator.kda_state_dtype",
-			modelIn("glm5_next kimi_k31 kimi_linear"),
-			float16States,
-		),
+		refusedBy("MambaStateDtypeCalculator.kda_state_dtype",
+			modelIn("glm5_next kimi_k31 kimi_linear"), float16States),
 		refusedBy("MooncakeStoreConnector._validate_kv_cache_config", sharedStore, mambaLayers, noPrefixCache),
 		refusedBy("deep_ep.Buffer", deepEP, severalNodes, beforeHopper),
 		refusedBy("deep_ep.Buffer.low_latency_dispatch", lowLatencyKernels, manyActiveExperts),
@@ -41,12 +35,8 @@ var refusedCombinations = map[string][]refusedCombination{
 	"sglang": {
 		refusedBy("check_pipeline_parallel_compat", pipelineStages, anyDrafts, outsidePrefillPool),
 		refusedBy("check_pipeline_parallel_compat", pipelineStages, draftMethodIn("ngram")),
-		refusedBy(
-			"check_pipeline_parallel_compat",
-			modelIn("gigachat3_5 mimo_v2 mimo_v2_flash step3p5"),
-			pipelineStages,
-			draftMethodIn("eagle mtp"),
-		),
+		refusedBy("check_pipeline_parallel_compat",
+			modelIn("gigachat3_5 mimo_v2 mimo_v2_flash step3p5"), pipelineStages, draftMethodIn("eagle mtp")),
 		refusedBy("check_pipeline_parallel_compat", pipelineStages, delayedPrefills),
 		refusedBy("check_server_args", pipelineStages, cappedRequests),
 		refusedBy("handle_cache_compatibility", hostCache, noPrefixCache),
@@ -83,12 +73,8 @@ var refusedCombinations = map[string][]refusedCombination{
 		refusedBy("CommonKVManager._get_mha_head_slice_blocks", prefillStages, unequalTP, gqaWindows),
 		refusedBy("CommonKVManager.try_ensure_parallel_info", unequalCacheFormats),
 		refusedBy("CommonKVManager.try_ensure_parallel_info", modelIn("minimax_m3 minimax_m3_vl"), unequalTP),
-		refusedBy(
-			"CommonKVManager.try_ensure_parallel_info",
-			modelIn("deepseek_v41"),
-			draftMethodIn("dspark"),
-			unequalTP,
-		),
+		refusedBy("CommonKVManager.try_ensure_parallel_info",
+			modelIn("deepseek_v41"), draftMethodIn("dspark"), unequalTP),
 		refusedBy("CommonKVManager.try_ensure_parallel_info", unequalDrafts("dflash dspark")),
 	},
 }
@@ -129,7 +115,8 @@ func (d *Deployment) PairRefusals() (pairs []Refusal) {
 	return lists.Filter(refusals, func(r Refusal) bool { return r.Kind == BadPair })
 }
 
-// checkCombinations adds the rows of [refusedCombinations] that hold.
+// checkCombinations adds a refusal for each row of [refusedCombinations] whose traits all apply. It also checks
+// [nixlCombinations] for vLLM's P/D pools, unless they have another connector.
 func (d *Deployment) checkCombinations(refusals *refusalList) {
 	name := d.engineName()
 	if name == "" || d.Sharded == nil {
@@ -141,7 +128,6 @@ func (d *Deployment) checkCombinations(refusals *refusalList) {
 		rows = slices.Concat(rows, nixlCombinations)
 	}
 
-	// A row holds only if all its traits apply. No trait of a pair applies without a prefill pool.
 	for _, row := range rows {
 		lacks := func(t trait) bool { return (t.isPairTrait && d.prefillPeer == nil) || !t.appliesTo(d) }
 		if slices.ContainsFunc(row.traits, lacks) {

@@ -27,12 +27,12 @@ func (d *Deployment) Stated() engine.Settings {
 	return e
 }
 
-// scaleBlockSizeByDCP is the inverse of [Deployment.Stated] (vLLM resolve_dcp_kv_block_size, SGLang
-// kv_cache_configurator.py).
+// scaleBlockSizeByDCP makes a block span all DCP shards (vLLM resolve_dcp_kv_block_size, SGLang
+// kv_cache_configurator.py). [Deployment.Stated] undoes this.
 func (d *Deployment) scaleBlockSizeByDCP() { d.Engine.BlockSize *= d.Engine.DCP() }
 
-// attentionKinds is what decides whether a model's context can be divided. The zero value stands for an
-// unknown model.
+// attentionKinds holds the properties of a model that decide whether it supports DCP. The zero value means an unknown
+// model.
 type attentionKinds struct {
 	modelName, family     string
 	gqaLayers             []*arch.Attention
@@ -77,8 +77,7 @@ func (d *Deployment) dcpObstacle(n int, kinds *attentionKinds, use Use) string {
 	case kinds.hasWindows:
 		return "the server cannot divide the sliding windows or chunks of " + kinds.modelName
 	case use.HandOff && kinds.gqaLayers != nil:
-		return "KV transfer supports decode context parallelism only with MLA, which " +
-			kinds.modelName + " does not use"
+		return "KV transfer supports decode context parallelism only with MLA, which " + kinds.modelName + " does not use"
 	case use.HandOff && isVLLM && n != tp:
 		return fmt.Sprintf("vLLM's NIXL connector needs the context divided among all %d GPUs or not at all", tp)
 	case use.Host && !isVLLM && kinds.gqaLayers != nil:
@@ -90,7 +89,7 @@ func (d *Deployment) dcpObstacle(n int, kinds *attentionKinds, use Use) string {
 	return ""
 }
 
-// gqaObstacle follows vLLM's ModelConfig.verify_with_parallel_config.
+// gqaObstacle is the part of dcpObstacle for GQA layers under vLLM (ModelConfig.verify_with_parallel_config).
 func gqaObstacle(n, tp int, kinds *attentionKinds) string {
 	for _, a := range kinds.gqaLayers {
 		switch group := a.Heads / a.KVHeads; {
@@ -152,12 +151,11 @@ func (d *Deployment) CheckDCP(use Use) error {
 	}
 
 	message := usererr.New("%s cannot be %d", usererr.This, n).Because("%s", obstacle)
-	return invalid.Setting(DCPKey, n,
-		message.Remedy("Use %s.", usererr.Or(d.dcpSizes(&kinds, use))))
+	return invalid.Setting(DCPKey, n, message.Remedy("Use %s.", usererr.Or(d.dcpSizes(&kinds, use))))
 }
 
-// LargestDCP returns the largest size with which the server starts and that only divides what its GPUs
-// would otherwise copy. It is 1 if there is none, or if no model is named.
+// LargestDCP returns the largest DCP size with which the server starts, and which shards only KV that the GPUs would
+// otherwise replicate. It is 1 if there is none, or if no model is named.
 func (d *Deployment) LargestDCP(use Use) int {
 	kinds := d.attentionKinds()
 	if kinds.modelName == "" || d.likelyDCPObstacle(&kinds, use) != "" {
@@ -175,7 +173,7 @@ func (d *Deployment) LargestDCP(use Use) int {
 	return 1
 }
 
-// CheckHandOff refuses a decode pool whose DCP size does not go with that of its prefill pool, d. Sources:
+// CheckHandOff refuses a decode pool whose DCP size is incompatible with that of its prefill pool, d. Sources:
 // vLLM 0.35 nixl/base_worker.py, SGLang 1.0 CommonKVManager.requires_dcp_relayout.
 func (d *Deployment) CheckHandOff(decode *Deployment) error {
 	prefillDCP, decodeDCP := d.Engine.DCP(), decode.Engine.DCP()
@@ -200,7 +198,7 @@ func (d *Deployment) CheckHandOff(decode *Deployment) error {
 	return invalid.Setting(DCPKey, decodeDCP, mismatch.Remedy("Give both pools the same size."))
 }
 
-// checkDividedContext adds the refusal of [Deployment.likelyDCPObstacle].
+// checkDividedContext adds a refusal if the deployment uses DCP and [Deployment.likelyDCPObstacle] finds an obstacle.
 func (d *Deployment) checkDividedContext(refusals *refusalList) {
 	if d.Engine.DCP() == 1 {
 		return

@@ -20,48 +20,49 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Deployment is one instance as its real server would start. Copies share what its fields point to,
-// so that is never modified: [Deployment.With] makes another one. A Deployment with only Engine and
-// Latency set stands for no hardware.
+// Deployment is one instance as its real server would start. Copies share the values behind its pointers, so those
+// values are never modified: use [Deployment.With] for a changed deployment. A Deployment with only Engine and Latency
+// set represents no particular hardware.
 type Deployment struct {
 	Engine  engine.Settings // with all defaults, as the scheduler sees them; see [Deployment.Stated]
 	Latency latency.Settings
 	Facts   Facts
 
-	Sharded *work.Deployment    // the language model as it lies on the GPUs; nil without a named model
+	Sharded *work.Deployment    // the language model, sharded over the GPUs; nil without a named model
 	GPU     *hardware.GPU       // nil without a named GPU
 	Memory  *capacity.Breakdown // memory use of one rank; nil unless GPU and model are known
 	// Shortage is the error of a model that does not fit, or nil. Its cause is a [*capacity.Shortage].
 	Shortage error
 
 	loader   *predict.Loader
-	poolRole metrics.Pool // for which its defaults were derived
+	poolRole metrics.Pool // the role for which the defaults were derived
 
 	hasExplicitMaxSeqs bool // engine.max_num_seqs is not a default
-	requestedMaxSeqs   int  // its value before [Deployment.fitReservedStates] lowered it, or 0
+	requestedMaxSeqs   int  // max_num_seqs before [Deployment.fitReservedStates] lowered it, or 0
 	serverMaxSeqs      int  // the server's default, if only the simulation has a lower one; otherwise 0
 	use                Use
 	prefillPeer        *Deployment // the partner of a decode pool, or nil
 }
 
-// Behaviour is what a server's command says of how it treats requests.
+// Behaviour holds the options of a server's command line that change how it treats requests.
 type Behaviour struct {
 	MaxImages       *int32 `json:",omitempty"` // in a prompt; nil: no limit
 	DefaultPriority *int32 `json:",omitempty"` // of a request without one; nil: the engine's rule
 	Unpadded        bool   `json:",omitempty"` // see [latency.Deployment]
 }
 
-// Facts is what the inputs say of a real server that no key holds.
+// Facts holds what is known about a real server, but has no configuration key.
 type Facts struct {
 	Behaviour
 
 	Version string // of the engine, such as 0.19.0; "" if only its rules are known
-	// AttentionBackend is the one that its command names, or "".
+	// AttentionBackend is the backend that the server's command names, or "".
 	AttentionBackend string
 	Cache            *ObservedCache
 }
 
-// Use is what a pool's servers do besides serving. It narrows the settings with which they start.
+// Use describes the KV transfers, cache tiers and launch options of a pool's servers. They restrict the settings with
+// which the servers start.
 type Use struct {
 	HandOff bool // it is a prefill or a decode pool
 	Decode  bool // it is a decode pool
@@ -73,15 +74,15 @@ type Use struct {
 	NoFullGraphs bool
 	// NamesAllToAll reports that the user's command chooses an all-to-all, which the settings may not know.
 	NamesAllToAll bool
-	// ShardsTokens reports that the user's command of SGLang has MegaMoE or sequence parallelism. Their
-	// all-to-all has the times of the one-sided one, but needs no attention data parallelism.
+	// ShardsTokens reports that the user's command of SGLang has MegaMoE or sequence parallelism. These are timed like
+	// the one-sided all-to-all, but need no attention data parallelism.
 	ShardsTokens bool
 }
 
 func (u Use) onlyPrefills() bool { return u.HandOff && !u.Decode }
 
-// For returns the deployment of a pool with a use. A decode server of SGLang turns its radix cache off, and so
-// needs only one recurrent state for each request (handle_pd_disaggregation).
+// For returns a copy of the deployment with the given [Use]. A decode server of SGLang turns its radix cache off, and
+// so needs only one recurrent state for each request (handle_pd_disaggregation).
 func (d Deployment) For(use Use) Deployment {
 	d.use = use
 	hasStatePool := d.Engine.Layout != nil && d.Engine.Layout.States > 0
@@ -91,8 +92,8 @@ func (d Deployment) For(use Use) Deployment {
 	return d
 }
 
-// After returns the deployment of a decode pool that gets its KV from a prefill pool. Its refusals include
-// those of the pair.
+// After returns a copy of d, a decode pool's deployment, that gets its KV from prefill. The copy's refusals include the
+// incompatibilities between the two pools.
 func (d Deployment) After(prefill Deployment) Deployment {
 	d.prefillPeer = nil
 	if prefill.Sharded != nil {
@@ -101,8 +102,8 @@ func (d Deployment) After(prefill Deployment) Deployment {
 	return d
 }
 
-// With returns the deployment with changed settings. It derives none of them again. change must assign
-// new values to fields that are pointers, not write through them.
+// With returns a copy of the deployment with changed settings. It does not derive any defaults again. change must
+// assign new values to fields that are pointers, not write through them.
 func (d Deployment) With(change func(*engine.Settings, *latency.Settings)) (Deployment, error) {
 	d.Engine = d.Stated()
 	sequences := d.Engine.MaxNumSeqs
@@ -119,8 +120,8 @@ func (d Deployment) With(change func(*engine.Settings, *latency.Settings)) (Depl
 	return d, err
 }
 
-// loadGPUAndModel looks up the GPU and the language model. One without the other only labels a latency model
-// that needs neither, so it may be unknown.
+// loadGPUAndModel looks up the GPU and the language model. If only one of the two is named, the name merely labels a
+// latency model that needs neither, so an unknown name is not an error.
 func (d *Deployment) loadGPUAndModel() (err error) {
 	d.Sharded = nil
 	d.GPU = nil
@@ -153,7 +154,7 @@ func (d *Deployment) loadGPUAndModel() (err error) {
 	return invalid.InSection("latency", err)
 }
 
-// planMemory fills in Memory and Shortage, while Engine has the stated block size.
+// planMemory fills in Memory and Shortage. Engine must have the block size of [Deployment.Stated].
 func (d *Deployment) planMemory() {
 	if d.Sharded == nil || d.GPU == nil {
 		return
@@ -173,8 +174,8 @@ func (d *Deployment) estimateMemory() {
 	d.Shortage = err
 }
 
-// MemoryUnder returns the memory of one rank under other engine settings, with the stated block size. If
-// the model does not fit, it returns an error as well.
+// MemoryUnder returns the memory of one rank under other engine settings, whose block size must be as in
+// [Deployment.Stated]. If the model does not fit, it returns an error as well.
 func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) {
 	if independentRanks(&e, d.Sharded) {
 		e.DPSize = 1
@@ -192,10 +193,11 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 	server.Version = d.Facts.Version
 	memory, err := d.loader.Memory(d.Latency, server, settings)
 
-	// vLLM measures a larger buffer as it starts, and keeps its safety margin beside it.
+	// vLLM's profiling at start-up sees a DeepEP buffer that is larger than the default, and keeps the safety margin in
+	// addition to that buffer.
 	if extraBytes := d.dispatchBufferBytes(e.MaxNumBatchedTokens - defaultDispatchBudget); extraBytes > 0 &&
 		memory.Total > 0 {
-		const minUtilization = 0.01 // 0 would stand for the default
+		const minUtilization = 0.01 // 0 would mean the default
 		settings.Utilization = max(minUtilization, (memory.Usable-min(extraBytes, maxDispatchBufferBytes))/memory.Total)
 		memory, err = d.loader.Memory(d.Latency, server, settings)
 	}
@@ -246,7 +248,7 @@ func (d *Deployment) Roofline() (roofline.Setup, error) {
 	return d.loader.Setup(d.Latency, d.Server())
 }
 
-// Correction returns how a correction from reprise fit bears on the deployment, or nil if it has none.
+// Correction returns how a correction from reprise fit applies to the deployment, or nil if it has none.
 func (d *Deployment) Correction() *predict.Correction {
 	return d.loader.Correction(d.Latency, d.Server())
 }
@@ -270,7 +272,7 @@ func (d *Deployment) AssumesDeepEP() bool {
 		d.loader.AssumesDeepEP(d.Latency, d.Server())
 }
 
-// Layout returns the parallel sizes. Those of the experts are known only for a named model.
+// Layout returns the parallel sizes. The sizes for experts are known only for a named model.
 func (d *Deployment) Layout() work.Layout {
 	if d.Sharded != nil {
 		return d.Sharded.Layout
@@ -287,7 +289,7 @@ func (d *Deployment) Layout() work.Layout {
 // GPUs returns the number of GPUs.
 func (d *Deployment) GPUs() int64 { return int64(d.Layout().GPUs()) }
 
-// NodeGPUs returns how many GPUs of a type a usual node has. The type may be nil.
+// NodeGPUs returns how many GPUs of a type a usual node has. gpu may be nil.
 func NodeGPUs(gpu *hardware.GPU) int {
 	const usual = 8
 	switch {
@@ -295,7 +297,8 @@ func NodeGPUs(gpu *hardware.GPU) int {
 		return usual
 	case gpu.Node > 0:
 		return gpu.Node
-	case gpu.Domain > usual && gpu.Generation == "blackwell": // a compute tray of an NVL72 rack, in a table without that column
+	case gpu.Domain > usual && gpu.Generation == "blackwell":
+		// This is a compute tray of an NVL72 rack, from a GPU table that has no column for the node size.
 		return 4
 	}
 	return min(usual, gpu.Domain)
@@ -346,7 +349,7 @@ func (d *Deployment) Checkpoint() *arch.Model {
 	return cmp.Or(m, d.Sharded.Model)
 }
 
-// ModelName returns the name of the language model for people, or "".
+// ModelName returns the display name of the language model, or "".
 func (d *Deployment) ModelName() string {
 	if d.Sharded == nil {
 		return ""

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-// InEffect returns the value that a server reports for a key which may be empty or have several spellings. It is
-// nil for other keys. The numbers are the defaults of vLLM's SchedulerConfig.
+// InEffect returns the effective value, as a server would report it, of a key that may be unset or have several
+// equivalent forms. It returns nil for other keys. The constants are the defaults of vLLM's SchedulerConfig.
 func (d *Deployment) InEffect(key string) any {
 	v := &d.Engine.VLLM
 	context, _ := d.contextLimit()
@@ -40,9 +40,7 @@ func (d *Deployment) StateFormat() string {
 	switch {
 	case d.Sharded == nil || !mambaLayers.appliesTo(d):
 		return ""
-	case anyAttention(d.Sharded.Model, func(a *arch.Attention) bool {
-		return a.Linear != nil && a.Linear.BF16
-	}):
+	case anyAttention(d.Sharded.Model, func(a *arch.Attention) bool { return a.Linear != nil && a.Linear.BF16 }):
 		return "16 bits"
 	}
 	return "float32"

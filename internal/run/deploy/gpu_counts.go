@@ -18,7 +18,7 @@ var numberWords = map[string]int{
 	"单": 1, "一": 1, "两": 2, "双": 2, "三": 3, "四": 4, "六": 6, "八": 8,
 }
 
-// countForms are the ways to write a count beside a GPU's name. A count of machines needs that of their GPUs too.
+// countForms are the ways to write a count beside a GPU's name. A count of nodes must come with the GPUs per node.
 var countForms = []string{
 	`^(?P<name>.+?)\s*[x×*:]\s*(?P<gpus>\d{1,5})$`,
 	`^(?P<name>.+?)[\s,(]+(?P<gpus>\d{1,5})\s*(?:x|gpus?|cards?|卡)\)?$`,
@@ -49,7 +49,7 @@ func CutGPUCount(text string) (name string, count int) {
 		singular := strings.TrimRight(strings.TrimSuffix(name, "s"), "'’")
 
 		// A small leading count is accepted even before an unknown GPU, so that the error is about the name. A number
-		// such as 4090 is no count.
+		// such as 4090 is not a count.
 		leadsUnknownGPU := i == len(countForms)-1 && count < 100
 		switch {
 		case count == 0, isGPU(strconv.Itoa(count)):
@@ -73,7 +73,7 @@ func parseCount(text string) int {
 	return cmp.Or(n, numberWords[strings.ToLower(text)])
 }
 
-// NoLayoutError refuses several GPUs of which nothing says how they are used.
+// NoLayoutError reports that the user gave several GPUs, but no parallel layout or number of instances.
 type NoLayoutError struct {
 	GPUs   int
 	Offers []LayoutOffer
@@ -81,7 +81,8 @@ type NoLayoutError struct {
 
 func (e *NoLayoutError) Error() string { return e.Message().Error() }
 
-// Message returns the error as a statement and its remedy, which the completed commands may follow.
+// Message returns the error as a statement and its remedy. The caller may append commands that are completed with
+// [NoLayoutError.Completions].
 func (e *NoLayoutError) Message() *usererr.Error {
 	var ways []string
 	for _, offer := range e.Offers {
@@ -99,10 +100,10 @@ func (e *NoLayoutError) Completions() (flags []string) {
 	return flags
 }
 
-// LayoutOffer is a way to use the GPUs with which the server starts.
+// LayoutOffer suggests flags that use the GPUs in a layout in which the server starts.
 type LayoutOffer struct{ Flags, Purpose string }
 
-// OfferOf fills some GPUs with instances of a tensor-parallel size.
+// OfferOf returns the offer that fills the given number of GPUs with instances of tensor-parallel size tp.
 func OfferOf(gpus, tp int) LayoutOffer {
 	switch tp {
 	case gpus:

@@ -18,7 +18,8 @@ const (
 	cudaIPCImageMs = 15
 )
 
-// What an encoder reaches of the peaks of a GPU and its link, and the time to launch the kernels of a layer.
+// The fractions of a GPU's peak FLOPS and link bandwidth that an image encoder reaches, and the time to launch the
+// kernels of one layer.
 const (
 	encoderComputeEfficiency = 0.45
 	encoderLinkEfficiency    = 0.6
@@ -39,9 +40,7 @@ func (d *Deployment) FeaturesStayOnGPU() bool {
 	if transport := d.Latency.FeatureTransport; transport != "" || d.Sharded == nil || d.GPU == nil {
 		return d.Engine.Backend == "sglang" && strings.HasPrefix(transport, "cuda")
 	}
-	largeHopper := d.GPU.Generation == "hopper" &&
-		d.GPU.Memory >= 60<<30 &&
-		d.GPUs() <= int64(NodeGPUs(d.GPU))
+	largeHopper := d.GPU.Generation == "hopper" && d.GPU.Memory >= 60<<30 && d.GPUs() <= int64(NodeGPUs(d.GPU))
 	current := strings.HasPrefix(d.Engine.Rules, "sglang") && !strings.HasPrefix(d.Engine.Rules, "sglang-0")
 	return current && largeHopper && strings.HasPrefix(d.Sharded.Model.Type, "qwen3_vl")
 }
@@ -60,8 +59,8 @@ func (d *Deployment) ImageMs() (queueMs, unpackMs float64) {
 	return *cmp.Or(d.KnownImageMs(), &queueMs), unpackMs
 }
 
-// KnownImageMs returns the time in the queue that the user has stated, or else fitted under the same engine and
-// transport. It is nil if there is neither.
+// KnownImageMs returns the preprocessing time for a megapixel that the user has set, or else has fitted under the same
+// engine and transport. It is nil if there is neither.
 func (d *Deployment) KnownImageMs() *float64 {
 	c := d.Correction()
 	if c == nil || !c.Applies || c.Card.Deployment.Backend != d.Engine.Backend ||
@@ -80,7 +79,7 @@ func (d *Deployment) Images() *latency.Images {
 
 	encoderWork, gpus := vision.Work(), d.Layout().TP
 	speedup := cmp.Or(d.Latency.Speedup, 1)
-	if c := d.Correction(); c != nil && c.Applies { // its fit took the encoder as a part of the passes
+	if c := d.Correction(); c != nil && c.Applies { // the fit counted the encoder as a part of the passes
 		speedup /= c.Card.Weights[0]
 	}
 
@@ -98,13 +97,13 @@ func (d *Deployment) Images() *latency.Images {
 		Largest:     int32(encoderWork.Largest),
 	}
 
-	if gpus > 1 && d.GPU.Link > 0 { // a ring sends all but its own part twice
+	if gpus > 1 && d.GPU.Link > 0 { // in a ring all-reduce, a GPU sends all but its own part twice
 		efficiency := encoderLinkEfficiency
 		if support.JoinedByPCIe(d.GPU) {
 			efficiency = support.PCIeEfficiency
 		}
-		model.SendMs = 2 * encoderWork.Reduced * float64(gpus-1) /
-			float64(gpus) / (efficiency * d.GPU.Link / 1000 * speedup)
+		model.SendMs = 2 * encoderWork.Reduced * float64(gpus-1) / float64(gpus) /
+			(efficiency * d.GPU.Link / 1000 * speedup)
 	}
 	if d.Engine.Backend == "vllm" { // it starts an API server for each data-parallel rank
 		model.Queues = max(1, d.Engine.DPSize)

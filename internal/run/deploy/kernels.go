@@ -68,8 +68,8 @@ var engineKernels = map[string]kernelSupport{
 		map[string]int{"fp8": ada, "fp8-block": hopper, "nvfp4": blackwell, "mxfp4": hopper, "mxfp4-fp8": blackwell}},
 }
 
-// checkKernels finds the first thing for which the engine has no kernel on the GPU. Of other makers'
-// devices it knows only that TensorRT-LLM does not run there.
+// checkKernels adds a refusal for the first feature for which the engine has no kernel on the GPU. For GPUs that are
+// not NVIDIA's, it knows only that TensorRT-LLM does not run on them.
 func (d *Deployment) checkKernels(refusals *refusalList) {
 	kernels, known := engineKernels[d.Engine.Backend]
 	if d.GPU == nil || d.GPU.Generation == "" || !known {
@@ -105,11 +105,12 @@ type kernelRequirement struct {
 	minCapability int
 }
 
-// requiredKernels lists the kernels of the deployment.
 func (d *Deployment) requiredKernels(kernels kernelSupport) []kernelRequirement {
 	sharded := d.Sharded
 	required := []kernelRequirement{{"kernels", kernels.minCapability}}
-	if anyAttention(sharded.Model, isSparseLatent) && !d.hasAmpereKernels() { // supports_compute_capability of vLLM's sparse MLA backends; DeepGEMM's indexer
+
+	// Sources: supports_compute_capability of vLLM's sparse MLA backends, and DeepGEMM's indexer.
+	if anyAttention(sharded.Model, isSparseLatent) && !d.hasAmpereKernels() {
 		required = append(required, kernelRequirement{"kernels for sparse MLA", hopper})
 	}
 
@@ -127,7 +128,9 @@ func (d *Deployment) requiredKernels(kernels kernelSupport) []kernelRequirement 
 	if d.Engine.Backend == "vllm" && sharded.Cache.Name == precision.FP8.Name && d.onlyTriton() {
 		required = append(required, kernelRequirement{"kernels for this model with an FP8 KV cache", ada})
 	}
-	if d.inFloat32() && sharded.Weights[arch.MLP] != precision.FP32 { // get_supported_act_dtypes of the quantization methods
+
+	// Source: get_supported_act_dtypes of the quantization methods.
+	if d.inFloat32() && sharded.Weights[arch.MLP] != precision.FP32 {
 		required = append(required, kernelRequirement{
 			"kernels for quantized weights of this model, which overflows in float16,",
 			ampere,
@@ -136,23 +139,19 @@ func (d *Deployment) requiredKernels(kernels kernelSupport) []kernelRequirement 
 	return required
 }
 
-// inFloat32 reports whether the server computes in float32, for want of a 16-bit format.
+// inFloat32 reports whether the server computes in float32, because the GPU has no 16-bit format that suits the model.
 func (d *Deployment) inFloat32() bool {
-	return d.Sharded != nil &&
-		d.GPU != nil &&
-		support.NeedsFloat32(d.Engine.Backend, d.Sharded.Model, d.GPU)
+	return d.Sharded != nil && d.GPU != nil && support.NeedsFloat32(d.Engine.Backend, d.Sharded.Model, d.GPU)
 }
 
 // hasAmpereKernels reports whether vLLM 0.35 runs DeepSeek V4.1 with its kernels for compute capability 8.0.
 func (d *Deployment) hasAmpereKernels() bool {
-	sm80 := strings.HasPrefix(d.GPU.Name, "a100") ||
-		strings.HasPrefix(d.GPU.Name, "a800") ||
-		d.GPU.Name == "a30"
+	sm80 := strings.HasPrefix(d.GPU.Name, "a100") || strings.HasPrefix(d.GPU.Name, "a800") || d.GPU.Name == "a30"
 	return sm80 && d.Sharded.Model.Type == "deepseek_v41" && d.Engine.Backend == "vllm" && d.Engine.Rules != "vllm-0.32"
 }
 
-// onlyTriton reports whether vLLM has only Triton's attention for the model before Ada, which cannot read
-// fp8 there: for latent attention, for Gemma 4's two sizes of heads, and on Volta.
+// onlyTriton reports whether Triton is vLLM's only attention backend for the model on GPUs before Ada, where Triton
+// cannot read an FP8 cache. That is so for dense latent attention, for Gemma 4's two head sizes, and on Volta.
 func (d *Deployment) onlyTriton() bool {
 	m := d.Sharded.Model
 	latent := anyAttention(m, func(a *arch.Attention) bool { return a.Latent != nil && !isSparseLatent(a) })

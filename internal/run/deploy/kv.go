@@ -26,8 +26,8 @@ func (d *Deployment) modelTokenBytes() float64 {
 // KVShards returns into how many parts the GPUs of a pipeline stage split the KV of a token.
 func (d *Deployment) KVShards() int { return d.Layout().KVShards() }
 
-// StoredBytes returns what cache tiers hold for each token, and at each point from which a model with
-// windows or states can go on. The second is 0 if they hold every token of all attention layers.
+// StoredBytes returns the bytes that cache tiers hold for each token, and for each resume point of a model with sliding
+// windows or recurrent states. resumeBytes is 0 if the tiers hold every token of all attention layers.
 func (d *Deployment) StoredBytes() (tokenBytes, resumeBytes float64) {
 	if l := d.Engine.Layout; l.Grouped() && l.Has(capacity.Full) && d.TokenBytes() > 0 {
 		return l.StoredBytes(d.KVShards(), d.TokenBytes())
@@ -43,9 +43,9 @@ func (d *Deployment) PromptBytes(tokens int) float64 {
 	return float64(tokens) * d.TokenBytes()
 }
 
-// HostCopies returns how often the host memory holds each token. Every GPU offloads its own cache, so what
-// the GPUs replicate is stored again. Only vLLM's OffloadingConnector, which perGPU rules out, keeps a
-// latent cache once on each node.
+// HostCopies returns how many copies of each token the host memory holds. Every GPU offloads its own cache, so KV that
+// the GPUs replicate is replicated on the host too. Only vLLM's OffloadingConnector keeps a latent cache once on each
+// node; perGPU says that the server does not use it.
 func (d *Deployment) HostCopies(perGPU bool) float64 {
 	if d.Sharded == nil {
 		return 1
@@ -65,11 +65,7 @@ func (d *Deployment) sharesHostRegion() bool {
 	recurrent := slices.ContainsFunc(d.Sharded.Model.Layers, func(l arch.Layer) bool {
 		return l.Attention.Linear != nil
 	})
-	return d.Engine.Backend == "vllm" &&
-		d.Sharded.Layout.PP == 1 &&
-		d.Engine.DCP() == 1 &&
-		!rocm &&
-		!recurrent
+	return d.Engine.Backend == "vllm" && d.Sharded.Layout.PP == 1 && d.Engine.DCP() == 1 && !rocm && !recurrent
 }
 
 // hostLinkEfficiency is the fraction of a link's nominal rate that copies of KV reach. vLLM's post on its offloading
@@ -85,8 +81,8 @@ func (d *Deployment) HostGBps() float64 {
 	return hostLinkEfficiency * d.linksPerCopy() * d.GPU.Host / 1e9
 }
 
-// linksPerCopy returns how many GPUs of a rank share the transfer of a token's KV. Each needs its own copy
-// of what they replicate.
+// linksPerCopy returns how many GPUs of a rank share the transfer of one copy of a token's KV. GPUs that replicate KV
+// each transfer their own copy.
 func (d *Deployment) linksPerCopy() float64 {
 	copies, _ := capacity.Copies(d.Sharded)
 	return float64(d.Sharded.Layout.RankGPUs()) / copies
@@ -100,8 +96,8 @@ func (d *Deployment) NetworkGBps() float64 {
 	return d.linksPerCopy() * cmp.Or(d.GPU.RDMA, d.GPU.Host, d.GPU.Link) / 1e9
 }
 
-// Approximated reports whether the model has windows or states that the engine does not cache as the
-// real one does.
+// Approximated reports whether the model has sliding windows or recurrent states that the simulated engine does not
+// cache as the real one does.
 func (d *Deployment) Approximated() bool {
 	return d.Sharded != nil && d.Engine.Layout == nil && capacity.Hybrid(d.Sharded)
 }

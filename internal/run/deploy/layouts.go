@@ -20,13 +20,15 @@ type LayoutSearch[L any] struct {
 	// Mend, if not nil, may change a layout that lacks memory so that it starts.
 	Mend func(L) (mended L, starts bool)
 
-	// The search records the layouts that do not start, with the last one's reason, and the errors of invalid ones.
+	// The search fills in the fields below. Refused lists the layouts that do not start, Reason says why the last of
+	// them does not, and Errors holds the errors of invalid layouts.
 	Refused []L
 	Reason  string
 	Errors  []error
 }
 
-// Starting lists those of some layouts in which the server starts, in their order. It resolves only as many as are read.
+// Starting yields the layouts in which the server starts, in order. It resolves each layout only when the iteration
+// reaches it.
 func (s *LayoutSearch[L]) Starting(layouts []L) iter.Seq[L] {
 	return func(yield func(L) bool) {
 		for _, layout := range layouts {
@@ -55,7 +57,7 @@ func (s *LayoutSearch[L]) Starting(layouts []L) iter.Seq[L] {
 }
 
 // Obstacle returns the first reason for which the server does not start in a layout, or nil. A lack of memory is
-// such a reason, and no error.
+// such a reason, not an error.
 func (s *LayoutSearch[L]) Obstacle(layout L) (*Refusal, error) {
 	d, err := s.Resolve(layout)
 	if shortage, ok := errors.AsType[*capacity.Shortage](err); ok {

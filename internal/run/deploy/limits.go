@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// roundDecodeChunk gives a decode server of SGLang a chunk that the simulated scheduler takes. The real one
-// computes no prompts there, and does not check the value (check_server_args).
+// roundDecodeChunk rounds the prefill chunk size of an SGLang decode server to whole pages, as the simulated scheduler
+// requires. The real decode server computes no prompts, and does not check the value (check_server_args).
 func (r *resolver) roundDecodeChunk() {
 	e := &r.Engine
 	chunk := e.SGLang.ChunkedPrefillSize
@@ -30,16 +30,16 @@ func (d *Deployment) cacheRoomBytes() float64 {
 	return m.Usable - m.Weights - m.Activations - m.Runtime - m.Positions
 }
 
-// fitReservedStates lowers the sequences of a model without a cache layout if their states leave no KV cache.
-// Only the simulator reserves them all. vLLM allocates them on demand, and SGLang lowers its limit to its
-// state pool (resolve_max_num_reqs).
+// fitReservedStates lowers max_num_seqs for a model without a cache layout, if the recurrent states of that many
+// sequences leave no room for a KV cache. Only the simulator reserves all states in advance. vLLM allocates them on
+// demand, and SGLang lowers its limit to the size of its state pool (resolve_max_num_reqs).
 func (d *Deployment) fitReservedStates() {
 	m := d.Memory
 	if isApproximate := m != nil && m.Reserved == nil && m.States > 0 && d.engineName() != ""; !isApproximate {
 		return
 	}
 
-	// The lower limit gives the states half of the room. It is not needed if two KV blocks fit already.
+	// The lowered limit gives the states half of the room. Nothing is lowered if two KV blocks fit already.
 	room := d.cacheRoomBytes()
 	sequences := int(room / 2 / m.States * float64(d.Engine.MaxNumSeqs))
 	if sequences < 1 || room-m.States >= 2*m.BlockBytes {
@@ -55,8 +55,9 @@ func (d *Deployment) fitReservedStates() {
 // states may have a lower one.
 func (d *Deployment) ServerSequences() int { return max(d.Stated().MaxNumSeqs, d.serverMaxSeqs) }
 
-// numStateBlocks returns how many of vLLM's blocks could each hold a state, or 0 for a model without states or
-// with room for all. A block spans as many layers as the rarer kind has (_get_kv_cache_groups_uniform_page_size).
+// numStateBlocks returns how many of vLLM's blocks could each hold a recurrent state. It is 0 for a model without
+// states, and if the simulation reserves the states of all the server's sequences. A block spans as many layers as the
+// rarest kind of layer has (_get_kv_cache_groups_uniform_page_size).
 func (d *Deployment) numStateBlocks() int {
 	if l := d.Engine.Layout; l.Grouped() && l.Has(capacity.State) {
 		return d.Engine.NumGPUBlocks
@@ -75,7 +76,8 @@ func (d *Deployment) numStateBlocks() int {
 	return int(d.cacheRoomBytes() * float64(d.Layout().PP) / (stateBytes * float64(layers)))
 }
 
-// checkStateBlocks applies a check that vLLM makes only before it captures full CUDA graphs (CompilationConfig).
+// checkStateBlocks refuses more sequences than there are state blocks. vLLM checks this only before it captures full
+// CUDA graphs (CompilationConfig).
 func (d *Deployment) checkStateBlocks(refusals *refusalList) {
 	eager := (d.Latency.GraphTokens != nil && *d.Latency.GraphTokens == 0) || d.Latency.Engine == "vllm-eager"
 	uncapturable := d.Sharded != nil && d.Sharded.Exchange == work.HighThroughput

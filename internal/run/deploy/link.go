@@ -10,10 +10,7 @@ import (
 // AssumedLink names the PCIe bandwidth between the GPUs of an instance, which depends on the host. Both results are empty
 // for a single GPU, for other links, and for a link that a GPU file has changed.
 func (d *Deployment) AssumedLink() (sentence string, remedy advice.Advice) {
-	if d.GPU == nil ||
-		d.Sharded == nil ||
-		d.GPUs() == 1 ||
-		!support.HasAssumedPCIe(d.GPU) {
+	if d.GPU == nil || d.Sharded == nil || d.GPUs() == 1 || !support.HasAssumedPCIe(d.GPU) {
 		return "", remedy
 	}
 	return fmt.Sprintf("PCIe at %.0f GB/s is assumed between the GPUs, and your host may be faster or slower.",

@@ -33,14 +33,13 @@ func (d *Deployment) DescribeLimits(into *metrics.Deployment) {
 	}
 }
 
-// MemoryOf returns the use of a GPU that has so many KV blocks.
+// MemoryOf returns the memory use of a GPU with the given number of KV blocks.
 func MemoryOf(b *capacity.Breakdown, blocks int) metrics.Memory {
 	m := metrics.Memory{
 		Total: b.Total, Usable: b.Usable, Weights: b.Weights, Activations: b.Activations, Runtime: b.Runtime,
 		Positions: b.Positions, States: b.States, Cache: float64(float64(blocks) * b.BlockBytes),
 	}
-	m.Free = max(0, m.Total-m.Weights-m.Activations-
-		m.Runtime-m.Positions-m.States-m.Cache)
+	m.Free = max(0, m.Total-m.Weights-m.Activations-m.Runtime-m.Positions-m.States-m.Cache)
 	return m
 }
 

@@ -10,10 +10,11 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// estimateErrorBytes is the usual error of the estimate of the memory beside the cache.
+// estimateErrorBytes is the usual error in the estimated memory of everything but the KV cache, and so in the size of
+// the cache.
 const estimateErrorBytes = 1e9
 
-// addMemoryWarnings adds findings where the derived size of the cache may be far from the server's.
+// addMemoryWarnings adds findings where the simulated weights, states or KV cache may differ much from the server's.
 func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
 	memory := d.Memory
 	if d.weightsAssumed() {
@@ -45,19 +46,15 @@ func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
 	case d.repacksExperts() && memory.Weights >= cacheBytes:
 		findings.Add("tight_memory",
 			"Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
-			cacheBytes/1e9,
-			memory.Weights/1e9,
-			advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in its start-up log",
-				logHint))
+			cacheBytes/1e9, memory.Weights/1e9,
+			advice.On("engine.kv_cache_memory_bytes",
+				"set engine.kv_cache_memory_bytes to %s in its start-up log", logHint))
 	case cacheBytes <= tightCacheBytes:
 		findings.Add("tight_memory",
 			"Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: %s.",
-			cacheBytes/1e9,
-			100*estimateErrorBytes/cacheBytes,
-			d.riskAtStart(),
+			cacheBytes/1e9, 100*estimateErrorBytes/cacheBytes, d.riskAtStart(),
 			advice.On("engine.kv_cache_memory_bytes",
-				"set engine.kv_cache_memory_bytes to %s in the server's start-up log",
-				logHint))
+				"set engine.kv_cache_memory_bytes to %s in the server's start-up log", logHint))
 	}
 }
 
@@ -81,13 +78,13 @@ func (d *Deployment) SurelyHeld() int {
 	return int(float64(d.Longest()) * max(0, sureFraction))
 }
 
-// LoweredContext returns the longest context up to a limit that is surely held, in steps of [ContextStep].
+// LoweredContext returns the smaller of limit and [Deployment.SurelyHeld], rounded down to a multiple of [ContextStep].
 func (d *Deployment) LoweredContext(limit int) int {
 	return min(d.SurelyHeld(), limit) / ContextStep * ContextStep
 }
 
-// riskAtStart continues a finding if vLLM would refuse a cache that is smaller by [estimateErrorBytes], since one
-// request of the whole context would no longer fit. Otherwise it is "".
+// riskAtStart returns a clause for a finding if vLLM would refuse a cache that is smaller by [estimateErrorBytes],
+// because one request of the whole context would no longer fit. Otherwise it returns "".
 func (d *Deployment) riskAtStart() string {
 	context, _ := d.contextLimit()
 	if !d.UnderVLLM() || d.autoFitsContext() || context <= d.SurelyHeld() {
@@ -96,8 +93,8 @@ func (d *Deployment) riskAtStart() string {
 	return ", and with less the server may not start with this context length"
 }
 
-// weightsAssumed reports whether the formats of the weights are a guess. Checkpoints in 8 bits seldom
-// spare more than the usual modules, so their names are trusted.
+// weightsAssumed reports whether the formats of the weights are a guess. 8-bit checkpoints seldom leave more than the
+// usual modules unquantized, so their names are trusted.
 func (d *Deployment) weightsAssumed() bool {
 	sharded := d.Sharded
 	if sharded == nil || sharded.Model.Assumed == "" || d.Latency.Weights != "" || sharded.Model.CheckpointBytes > 0 {

@@ -10,14 +10,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// LaunchRequirement is an environment variable or a flag that no setting stands for, but without which a server
+// LaunchRequirement is an environment variable or a flag that has no setting in Reprise, but without which a server
 // does not start.
 type LaunchRequirement struct {
-	Variable, Value string // a number is a minimum
-	Flag            string // a toggle, without dashes
+	Variable, Value string // a numeric Value is a minimum
+	Flag            string // a flag without a value, and without its leading dashes
 }
 
-// Needs lists what the features of the deployment need.
+// Needs lists the environment variables and flags that the deployment's features require.
 func (d *Deployment) Needs() (needs []LaunchRequirement) {
 	if d.Sharded == nil {
 		return nil
@@ -61,12 +61,12 @@ func (d *Deployment) Needs() (needs []LaunchRequirement) {
 const (
 	defaultDispatchedTokens = 128
 	maxDispatchedTokens     = 1024
-	// advisedRequests is the largest decode batch that this file of SGLang advises.
+	// advisedRequests is the largest decode batch that SGLang's deepep.py advises.
 	advisedRequests = 256
 )
 
 func (d *Deployment) usesDeepEP() bool {
-	if d.use.NamesAllToAll && d.Latency.AllToAll == "" { // DeepEP only stands in for its times
+	if d.use.NamesAllToAll && d.Latency.AllToAll == "" { // another all-to-all, which is only timed like DeepEP
 		return false
 	}
 	x := d.Sharded.Exchange
@@ -77,9 +77,7 @@ func (d *Deployment) usesDeepEP() bool {
 // from Triton's kernel to DeepGEMM's (SGLang's is_deepgemm_moe_runner_backend_enabled).
 func (d *Deployment) GainsByDeepEP() bool {
 	sharded := d.Sharded
-	if sharded == nil ||
-		d.GPU == nil ||
-		sharded.Exchange != work.Gather ||
+	if sharded == nil || d.GPU == nil || sharded.Exchange != work.Gather ||
 		predict.NoAllToAll(sharded, d.Engine.Backend) != "" {
 		return false
 	}
@@ -89,8 +87,8 @@ func (d *Deployment) GainsByDeepEP() bool {
 		support.FitsDeepEP(sharded.Model, d.Engine.Backend)
 }
 
-// dispatchedTokens returns the tokens that a rank of SGLang hands to DeepEP's low-latency kernels in a decode
-// pass of so many requests. It is 0 if the rank does not use them.
+// dispatchedTokens returns the tokens that a rank of SGLang hands to DeepEP's low-latency kernels in a decode pass with
+// the given number of requests. It is 0 if the rank does not use those kernels.
 func (d *Deployment) dispatchedTokens(requests int) int {
 	if d.Engine.Backend != "sglang" ||
 		!d.usesDeepEP() ||
@@ -101,8 +99,8 @@ func (d *Deployment) dispatchedTokens(requests int) int {
 	return requests * (1 + d.Server().Draft.Tokens)
 }
 
-// maxGraphRequests returns the requests in the largest decode pass that SGLang captures as it starts, or a bound
-// on them (handle_gpu_memory_settings).
+// maxGraphRequests returns an upper bound on the requests in the largest decode pass for which SGLang captures a CUDA
+// graph (handle_gpu_memory_settings).
 func (d *Deployment) maxGraphRequests() int {
 	const largestDefault = 512
 	switch {

@@ -12,20 +12,22 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// ObservedCache is the KV cache that a server has reported. It is no setting: it belongs to one deployment, whose rules
-// count too, because versions divide the memory differently.
+// ObservedCache is the KV cache that a server has reported. Unlike a setting, it is valid for only one deployment. That
+// includes the engine's version, because versions divide the memory differently.
 type ObservedCache struct {
 	Source string `json:"source"`
-	Of     string `json:"of"`
+
+	// Of identifies the deployment that had the cache; see [Deployment.cacheOwner].
+	Of string `json:"of"`
 	fit.ServerCard
 	// Inferred reports that no input gave the memory utilization, so MemoryShare is the one that explains the cache.
 	Inferred bool `json:"inferred,omitempty"`
 }
 
-// UsualErrorBytes is by how much the estimate of the memory beside the KV cache can be off.
+// UsualErrorBytes is how far the estimated memory of everything but the KV cache can be off.
 const UsualErrorBytes = 3e9
 
-// IsFarOff reports whether the cache differs from its estimate by more than that, and by more than 15 %.
+// IsFarOff reports whether the cache differs from its estimate by more than [UsualErrorBytes] and by more than 15 %.
 func (o *ObservedCache) IsFarOff() bool {
 	return math.Abs(o.CacheBytes-o.EstimatedBytes) > max(UsualErrorBytes, 0.15*min(o.CacheBytes, o.EstimatedBytes))
 }
@@ -37,9 +39,9 @@ func (d *Deployment) cacheOwner() string {
 		d.Server().Rules, d.Server().Draft.Tokens)
 }
 
-// Observe returns the cache of a server with so many simulated blocks, or nil if its memory utilization did not size
-// them, or they do not fit beside the weights. Unless the utilization is known, a far smaller cache is put down to a
-// lower utilization, and not to the estimate.
+// Observe describes the cache of a server whose reported size, in simulated blocks, is blocks. It returns nil if the
+// memory utilization does not size the cache, or if the blocks do not fit beside the weights. Unless knowsUtilization
+// is set, a cache far below the estimate is explained by a lower utilization, not by an error of the estimate.
 func (d *Deployment) Observe(source string, blocks int, knowsUtilization bool) *ObservedCache {
 	if !d.derivesCache() || d.Memory.Weights+d.Memory.Bytes(blocks) > d.Memory.Total {
 		return nil
@@ -58,7 +60,7 @@ func (d *Deployment) Observe(source string, blocks int, knowsUtilization bool) *
 	return observed
 }
 
-// ShareFor returns the memory utilization with the fewest digits that gives the KV cache exactly so many blocks.
+// ShareFor returns the memory utilization with the fewest digits that yields exactly the given number of KV blocks.
 func (d *Deployment) ShareFor(blocks int) (utilization float64, exists bool) {
 	e := d.Stated()
 	for digits := 2; digits <= 9; digits++ {
@@ -75,7 +77,7 @@ func (d *Deployment) ShareFor(blocks int) (utilization float64, exists bool) {
 	return 0, false
 }
 
-// ObservedCache returns what a report or else a correction knows of the KV cache of this deployment, or nil.
+// ObservedCache returns this deployment's KV cache from a server's report, or else from a correction, or nil.
 func (d *Deployment) ObservedCache() *ObservedCache {
 	if observed := d.Facts.Cache; observed != nil && d.Sharded != nil && observed.Of == d.cacheOwner() {
 		return observed
@@ -90,15 +92,17 @@ func (d *Deployment) ObservedCache() *ObservedCache {
 	}
 
 	observed := &ObservedCache{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
-	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() { // it applies as a key
+
+	// If the card describes the utilization, that value already applies as a configuration key.
+	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() {
 		observed.MemoryShare = 0
 	}
 	observed.Inferred = card.Description != nil && observed.MemoryShare > 0
 	return observed
 }
 
-// correctCache moves an estimated cache by the error that the estimate had on the measured server. The measured
-// settings thus get the reported cache, and a larger memory utilization never gets a smaller one.
+// correctCache shifts an estimated cache size by the error that the estimate had on the measured server. The measured
+// settings thus get the reported size, and a larger memory utilization never gets a smaller cache.
 func (d *Deployment) correctCache(memory capacity.Breakdown) (capacity.Breakdown, error) {
 	observed := d.ObservedCache()
 	if observed == nil {
@@ -130,12 +134,11 @@ func (d *Deployment) correctCache(memory capacity.Breakdown) (capacity.Breakdown
 // hasMeasuredCache reports whether the KV cache has the size that a server reported.
 func (d *Deployment) hasMeasuredCache() bool {
 	observed := d.ObservedCache()
-	return observed != nil &&
-		d.derivesCache() &&
-		math.Abs(d.Memory.Cache-observed.CacheBytes) < d.Memory.BlockBytes
+	return observed != nil && d.derivesCache() && math.Abs(d.Memory.Cache-observed.CacheBytes) < d.Memory.BlockBytes
 }
 
-// CacheOrigin returns what the size of the KV cache owes to a server: "measured", "extrapolated" or "".
+// CacheOrigin returns "measured" if the KV cache has the size that a server reported, "extrapolated" if its size is
+// derived from a report under other settings, and otherwise "".
 func (d *Deployment) CacheOrigin() string {
 	switch {
 	case d.hasMeasuredCache():

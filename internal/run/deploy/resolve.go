@@ -35,9 +35,9 @@ type resolver struct {
 }
 
 // Resolve loads the model and the GPU, and derives the keys that are not set. isUserSet tells whether the user set a
-// key, such as engine.block_size; a value other than the default counts as set too. role is that of the pool. The
-// loader may be nil. Errors name full keys, and come with the deployment as far as it is known. It is no error if the
-// model does not fit, but the user has given the number of blocks.
+// key, such as engine.block_size; a value other than the default counts as set too. role is the pool's role. loader may
+// be nil. Errors name full keys, and come with the deployment as far as it is known. A model that does not fit is not
+// an error if the user has given the number of blocks.
 func Resolve(
 	loader *predict.Loader,
 	e engine.Settings,
@@ -74,9 +74,7 @@ func (f Facts) Resolve(
 	}
 
 	if context, _ := r.contextLimit(); problems.Err() == nil &&
-		r.autoFitsContext() &&
-		r.Memory != nil &&
-		context > r.Longest() {
+		r.autoFitsContext() && r.Memory != nil && context > r.Longest() {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
 			"context: %d tokens instead of %d, which is what the KV cache holds",
 			r.Longest(), context))
@@ -87,8 +85,8 @@ func (f Facts) Resolve(
 	return r.Deployment, r.notes, problems.Err()
 }
 
-// Repeat returns the deployment with the engine of an earlier run, whose values stand however this
-// version would derive them.
+// Repeat returns the deployment with the engine settings of an earlier run. They are kept even if this version would
+// derive other values.
 func (d Deployment) Repeat(stored engine.Settings) (Deployment, error) {
 	err := d.restoreEngine(stored)
 	d.scaleBlockSizeByDCP()
@@ -112,7 +110,7 @@ func (d *Deployment) restoreEngine(stored engine.Settings) error {
 	return nil
 }
 
-// validate checks both sections, and fills in the full name of the engine's rules.
+// validate checks the sections engine and latency, and fills in the full name of the engine's rules.
 func (d *Deployment) validate() error {
 	var p setting.Problems
 	p.Add(invalid.InSection("engine", engine.Resolve(&d.Engine)))
@@ -132,7 +130,7 @@ func (r *resolver) deriveCache() error {
 
 	r.roundDecodeChunk()
 	err := r.fitMemory()
-	r.roundDecodeChunk() // the GPU may have changed the page
+	r.roundDecodeChunk() // the GPU's defaults may have changed the page size
 
 	switch {
 	case usesBackendBlockSize && r.isUserSet("engine.num_gpu_blocks"):
@@ -224,8 +222,7 @@ func (r *resolver) deriveNumBlocks() error {
 
 	explicitBytes := e.KVCacheMemoryBytes
 	if explicitBytes <= 0 {
-		r.notes.Lines = append(r.notes.Lines,
-			"engine.num_gpu_blocks: "+predict.Explain(memory, e.BlockSize*e.DCP()))
+		r.notes.Lines = append(r.notes.Lines, "engine.num_gpu_blocks: "+predict.Explain(memory, e.BlockSize*e.DCP()))
 		return nil
 	}
 
@@ -277,10 +274,11 @@ func (r *resolver) tokenBudgetSetting() gpuSetting[int] {
 	return newGPUSetting(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
 }
 
-// chooseDefaults fills the zero fields of explicit as the server does for the role of its pool.
+// chooseDefaults returns the values that the server would choose for the zero fields of explicit, given the role of its
+// pool.
 func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.Settings) (predict.Choice, error) {
 	l := r.Latency
-	l.TextOnly = l.TextOnly || r.poolRole == metrics.DecodePool // it encodes no images
+	l.TextOnly = l.TextOnly || r.poolRole == metrics.DecodePool // a decode pool encodes no images
 	explicit.Workspace = r.aiterWorkspaceFraction()
 	explicit.Connector = r.poolRole != metrics.Aggregated
 	server.Version = r.Facts.Version
@@ -290,7 +288,8 @@ func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.S
 		chosen.MaxTokens = max(chosen.MaxTokens, r.unsplittableItemTokens())
 	}
 
-	// SGLang would refuse a page that does not divide its chunks, but stored configurations have such chunks.
+	// Keep the present page size if the chosen one does not divide the user's chunk size. SGLang would refuse that
+	// combination, but stored configurations have it.
 	unevenChunks := r.Engine.Backend == "sglang" && r.poolRole != metrics.DecodePool &&
 		explicit.MaxTokens > 0 && explicit.MaxTokens%max(1, chosen.BlockSize) != 0
 	if explicit.BlockSize == 0 && (r.hasUserBlockCount() || unevenChunks) {
@@ -317,7 +316,7 @@ func (r *resolver) applyGPUDefaults() error {
 	}
 
 	server := r.Server()
-	if e.Backend == "sglang" && !r.isUserSet("engine.block_size") { // deriveCache has put in the backend's
+	if e.Backend == "sglang" && !r.isUserSet("engine.block_size") { // deriveCache has set the backend's default
 		blockSize.userValue = 0
 	}
 	chosen, err := r.chooseDefaults(server, capacity.Settings{

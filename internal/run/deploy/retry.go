@@ -13,17 +13,17 @@ func DependsOnLayout(err error) bool {
 	return errors.As(err, new(*capacity.Shortage)) || errors.As(err, new(*invalid.LayoutError))
 }
 
-// UntriedRemedy is the remedy for a lack of memory until [Retry].Amend puts tried settings in its place.
+// UntriedRemedy is the generic remedy for a lack of memory. [Retry].Amend can replace it with settings that were tried.
 const UntriedRemedy = "Use more GPUs for each instance, or smaller weights."
 
-// Retry is the cause of an error that depends on the layout. With it, a front end can try other settings before it
-// prints the error. Searches meet such errors often, and pay nothing for that.
+// Retry wraps an error that depends on the layout, so that a front end can try other settings before it prints the
+// error. Nothing is tried until then, so searches, which meet such errors often, pay nothing.
 type Retry struct {
 	Cause     error
-	OwnedGPUs int // that the user has, or 0
+	OwnedGPUs int // the number of GPUs that the user has, or 0 if unknown
 
-	// Resolve returns the pools with new values for some keys, and any error that the first attempt did not have
-	// beside those of its layout.
+	// Resolve resolves the pools again, with new values for some keys. It leaves out errors that the first attempt had
+	// too, unless they depend on the layout.
 	Resolve func(valuesByKey map[string]any) ([]RetriedPool, error)
 	// Amend changes the message of the error, and returns it with the user's names for the settings.
 	Amend func(change func(*usererr.Error) *usererr.Error) *usererr.Error

@@ -2,21 +2,21 @@ package deploy
 
 import "math"
 
-// Whether a server starts depends on its memory, whose estimate can be off by several GB, and on defaults that
-// change between its versions. These are the values with which it starts all the same, and serves as simulated.
+// Whether a server starts depends on its memory, whose estimate can be off by several GB, and on defaults that change
+// between its versions. This file chooses values with which the server starts despite both, and behaves as simulated.
 
 // ContextStep is the unit in which a context is lowered.
 const ContextStep = 1024
 
-// MemoryShare returns the memory utilization of the simulated vLLM as its flag takes it, or 0 if that does not size the
-// cache. It is 0 for SGLang too, whose default leaves room for buffers that are not simulated, unless a
-// measured server had that value.
+// MemoryShare returns the value for the server's memory utilization flag, or 0 if the flag should be left out, as when
+// the utilization does not size the cache. For engines other than vLLM it is 0 unless a measured server had the
+// simulated value: SGLang's default leaves room for buffers that are not simulated.
 func (d *Deployment) MemoryShare() float64 {
 	utilization := d.Engine.GPUMemoryUtilization
 	observed := d.ObservedCache()
 	switch {
 	case d.derivesCache() && observed != nil && observed.MemoryShare == utilization:
-		if observed.Inferred { // the default gives at least that cache, also if it was small for another reason
+		if observed.Inferred { // the default gives at least that cache, even if it was small for another reason
 			return 0
 		}
 		return utilization
@@ -34,8 +34,9 @@ func (d *Deployment) AssumesShare() bool {
 	return d.MemoryShare() > 0 && (observed == nil || observed.MemoryShare != d.Engine.GPUMemoryUtilization)
 }
 
-// SafeContext returns the longest context that takes at most a third of vLLM's KV cache, or else the shortest
-// that holds the longest call. It is 0 if the context is set, or the model's own is no longer.
+// SafeContext returns the longest context that takes at most a third of vLLM's KV cache, raised if necessary to hold
+// longestCall tokens. It is 0 if the context is already set or cannot be chosen freely, or if the model's own context
+// is not longer than that.
 func (d *Deployment) SafeContext(longestCall int) int {
 	e := &d.Engine
 	isOpen := d.UnderVLLM() && d.derivesCache() && e.MaxModelLen == nil && !d.autoFitsContext()
@@ -50,8 +51,8 @@ func (d *Deployment) SafeContext(longestCall int) int {
 	return steps * ContextStep
 }
 
-// SafeSequences returns a limit on the sequences that leaves half of vLLM's state blocks spare, or 0 for a model
-// without states. It holds no request back, because each needs a block for its attention too.
+// SafeSequences returns a limit on the sequences that leaves half of vLLM's state blocks spare, or 0 for another engine
+// or a model without states. The limit holds no request back, because each request needs a block for its attention too.
 func (d *Deployment) SafeSequences() int {
 	if d.Memory == nil || !d.UnderVLLM() || !mambaLayers.appliesTo(d) {
 		return 0

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// separatePools returns the settings that size SGLang's pools of windows and states.
+// separatePools returns the settings that size SGLang's memory pools for sliding windows and Mamba states.
 func separatePools(e *engine.Settings) capacity.Pools {
 	sglang := &e.SGLang
 	pools := capacity.Pools{WindowRatio: sglang.WindowRatio, StateRatio: sglang.StateRatio}
@@ -35,9 +35,10 @@ func (d *Deployment) explainGraphs(chosen *predict.Choice) string {
 	return text
 }
 
-// aiterWorkspaceFraction returns the part of its memory fraction, explicit or not, that SGLang leaves to AITER's
-// attention for a context above 8,192 tokens (handle_mem_fraction_static). AITER is its default on AMD's GPUs, but for
-// latent attention only with 16 or 128 heads on a GPU, and not for sparse attention (get_default_attn_backend).
+// aiterWorkspaceFraction returns the part of --mem-fraction-static, explicit or not, that SGLang sets aside for the
+// attention backend AITER if the context is above 8,192 tokens (handle_mem_fraction_static). AITER is the default on
+// AMD's GPUs, except for sparse attention, and for latent attention with other than 16 or 128 heads on a GPU
+// (get_default_attn_backend).
 func (d *Deployment) aiterWorkspaceFraction() float64 {
 	context, _ := d.contextLimit()
 	if d.Engine.Backend != "sglang" || !d.onROCm() || d.Sharded == nil || context <= 8192 {
@@ -46,11 +47,10 @@ func (d *Deployment) aiterWorkspaceFraction() float64 {
 
 	gpus := d.Sharded.Layout.StageGPUs()
 	otherBackend := func(a *arch.Attention) bool {
-		return isSparseLatent(a) ||
-			(a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus))
+		return isSparseLatent(a) || (a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus))
 	}
 	backend := d.Facts.AttentionBackend
-	isUnknown := backend == "" || strings.Contains(backend, "$") // a variable
+	isUnknown := backend == "" || strings.Contains(backend, "$") // an unexpanded shell variable
 	usesAITER := backend == "aiter" || (isUnknown && !anyAttention(d.Sharded.Model, otherBackend))
 	if !usesAITER {
 		return 0
@@ -58,7 +58,7 @@ func (d *Deployment) aiterWorkspaceFraction() float64 {
 	return 0.15
 }
 
-// applyMaxTotalTokens applies SGLang's max_total_tokens, which never enlarges the cache that a GPU has room for
+// applyMaxTotalTokens applies SGLang's max_total_tokens. On a named GPU, it can only shrink the cache
 // (KVCacheConfigurator).
 func (r *resolver) applyMaxTotalTokens() error {
 	e := &r.Engine
@@ -87,8 +87,8 @@ func (r *resolver) applyMaxTotalTokens() error {
 	return nil
 }
 
-// hasUserBlockCount reports whether the user gives a cache of SGLang in blocks, but not their size. They then
-// keep the one token that they have without a GPU.
+// hasUserBlockCount reports whether the user has sized a cache of SGLang in blocks. Unless the block size is set too,
+// such blocks keep the size of one token that they have without a named GPU.
 func (r *resolver) hasUserBlockCount() bool {
 	return r.Engine.Backend == "sglang" &&
 		slices.ContainsFunc([]string{"engine.num_gpu_blocks", "cluster.cache.l1_blocks"}, r.isUserSet)

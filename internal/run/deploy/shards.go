@@ -8,14 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// The weights along a row that share a scale: in fp8-block and in most int4 checkpoints, and the fewest
-// that kernels take.
+// A quantization group is the weights along a row that share a scale. usualGroupSize is its size in fp8-block and in
+// most int4 checkpoints, and minGroupSize is the smallest size that kernels accept.
 const (
 	usualGroupSize = 128
 	minGroupSize   = 32
 )
 
-// checkShards finds the first weights that the engine cannot split as the layout asks.
+// checkShards adds a refusal for the first layer that the engine cannot shard as the layout asks.
 func (d *Deployment) checkShards(refusals *refusalList) {
 	sharded, layout := d.Sharded, d.Sharded.Layout
 
@@ -30,9 +30,7 @@ func (d *Deployment) checkShards(refusals *refusalList) {
 		case cutsGroup(ffn.ExpertWidth, layout.ExpertTP, d.expertGroupSize()):
 			refusals.add(BadShard,
 				"a shard of an expert is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
-				ffn.ExpertWidth,
-				layout.ExpertTP,
-				d.expertGroupSize(),
+				ffn.ExpertWidth, layout.ExpertTP, d.expertGroupSize(),
 				advice.On("latency.expert_parallel_size",
 					"use expert parallelism (latency.expert_parallel_size=%d) or fewer GPUs",
 					layout.StageGPUs()))
@@ -40,11 +38,8 @@ func (d *Deployment) checkShards(refusals *refusalList) {
 			refusals.add(BadShard, "a shard of an MLP is %d ÷ %d wide, no multiple of the quantization block of %d; %s",
 				d.storedWidth(ffn), layout.TP, d.denseGroupSize(ffn),
 				advice.On("engine.tensor_parallel_size", "choose another --tp"))
-		case attn.Latent == nil &&
-			attn.Linear == nil &&
-			attn.KVHeads > 0 &&
-			attn.KVHeads%layout.TP != 0 &&
-			layout.TP%attn.KVHeads != 0:
+		case attn.Latent == nil && attn.Linear == nil && attn.KVHeads > 0 &&
+			attn.KVHeads%layout.TP != 0 && layout.TP%attn.KVHeads != 0:
 			refusals.add(BadShard, "%d KV heads can be neither split nor replicated over %d GPUs; %s",
 				attn.KVHeads, layout.TP, advice.On("engine.tensor_parallel_size", "choose another --tp"))
 		case d.Engine.Backend == "sglang" && d.hasUnevenExperts(ffn): // FusedMoE
@@ -70,14 +65,12 @@ func (d *Deployment) redundantExperts() int {
 // A placement file lists its own copies.
 func (d *Deployment) hasUnevenExperts(f *arch.FFN) bool {
 	listed := d.Latency.Experts != nil && d.Latency.Experts.Listed()
-	return f.Experts > 0 &&
-		!listed &&
-		(f.Experts+d.redundantExperts())%d.Sharded.Layout.ExpertEP != 0
+	return f.Experts > 0 && !listed && (f.Experts+d.redundantExperts())%d.Sharded.Layout.ExpertEP != 0
 }
 
-// expertGroupSize returns the number of which an expert's shard must be a multiple, or 0. vLLM divides the
-// scales of fp8 blocks further (refine_fp8_moe_block_shape), and both engines those of integers
-// (MoeWNA16Method.create_weights). SGLang pads fp8 blocks on AMD's GPUs, and otherwise refuses
+// expertGroupSize returns the number that must divide the width of an expert's shard, or 0 if any width works. vLLM
+// splits fp8 blocks into smaller groups (refine_fp8_moe_block_shape), and both engines split int4 groups
+// (MoeWNA16Method.create_weights). SGLang pads a cut fp8 block on AMD's GPUs, and otherwise refuses it
 // (Fp8MoEMethod.create_weights).
 func (d *Deployment) expertGroupSize() int {
 	switch f := d.Sharded.Weights[arch.Experts]; {
@@ -104,12 +97,11 @@ func (d *Deployment) denseGroupSize(f *arch.FFN) int {
 	return usualGroupSize
 }
 
-// storedWidth returns the width of an MLP in the checkpoint. Qwen pads that of its 72B models before it
-// quantizes them to integers, so that they can be sharded.
+// storedWidth returns the width of an MLP in the checkpoint. Qwen pads the MLPs of its 72B models before it quantizes
+// them to integers, so that they can be sharded.
 func (d *Deployment) storedWidth(f *arch.FFN) int {
 	if sharded := d.Sharded; strings.HasPrefix(sharded.Model.Type, "qwen2") &&
-		f.Width == 29568 &&
-		sharded.Weights[arch.MLP] == precision.INT4 {
+		f.Width == 29568 && sharded.Weights[arch.MLP] == precision.INT4 {
 		return 29696
 	}
 	return f.Width

@@ -32,7 +32,6 @@ type Refusal struct {
 	Advice advice.Advice // a part of Text
 }
 
-// refusalList collects the reasons of one deployment.
 type refusalList []Refusal
 
 func (list *refusalList) add(kind RefusalKind, format string, args ...any) {
@@ -94,17 +93,15 @@ func (d *Deployment) checkContext(refusals *refusalList) {
 	requested, modelContext := d.Engine.MaxModelLen, d.Sharded.Model.Positions
 	if requested != nil && modelContext > 0 && *requested > modelContext && d.Engine.Backend != "trtllm" {
 		refusals.add(BeyondContext, "engine.max_model_len is %d, and the context of %s is %d; %s",
-			*requested,
-			d.ModelName(),
-			modelContext,
+			*requested, d.ModelName(), modelContext,
 			advice.On("engine.max_model_len",
 				"lower it, or set latency.max_position_embeddings=%d if the server scales RoPE",
-				*requested).
-				To(modelContext))
+				*requested).To(modelContext))
 	}
 }
 
-// checkMemory reports whether the model fits, and refuses a cache that is stated larger than its room.
+// checkMemory adds a refusal if the model does not fit, or if an explicit cache size exceeds the room for it. fits is
+// false after a refusal, except for one of engine.num_gpu_blocks.
 func (d *Deployment) checkMemory(refusals *refusalList) (fits bool) {
 	memory, e := d.Memory, &d.Engine
 	if memory == nil {

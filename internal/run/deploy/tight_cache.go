@@ -4,8 +4,9 @@ import (
 	"math"
 )
 
-// TightCache returns the bytes of a tight KV cache without the usual error of its estimate, or 0 if the cache is not
-// tight. isRisky reports a greater uncertainty: the server may not start, or its weights may take far more.
+// TightCache returns the estimated bytes of the KV cache minus the usual error of the estimate. It returns 0 unless the
+// size is unconfirmed and at most [tightCacheBytes]. isRisky reports a greater uncertainty: the server may not start,
+// or its weights may take far more memory.
 func (d *Deployment) TightCache() (bytes float64, isRisky bool) {
 	if !d.hasUncertainCache() {
 		return 0, false
@@ -19,7 +20,7 @@ func (d *Deployment) TightCache() (bytes float64, isRisky bool) {
 	return max(0, cacheBytes-estimateErrorBytes), repacks || cacheBytes <= estimateErrorBytes || d.riskAtStart() != ""
 }
 
-// tightCacheBytes is the size up to which the error of its estimate matters to a KV cache.
+// tightCacheBytes is the size up to which a KV cache is so small that the error of its estimate matters.
 const tightCacheBytes = 4 * estimateErrorBytes
 
 // LongestRequest returns the most tokens of a prompt and its answer that the server accepts.

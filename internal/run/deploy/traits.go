@@ -12,7 +12,7 @@ import (
 // trait is a property of a deployment with a named model, as a row of [refusedCombinations] states it.
 type trait struct {
 	text        string
-	isPairTrait bool // it needs the prefill pool of a decode pool
+	isPairTrait bool // appliesTo needs a decode pool with a prefillPeer
 	appliesTo   func(*Deployment) bool
 	remedy      string // if no other GPU or layout helps
 }
@@ -85,8 +85,7 @@ var (
 			capabilityByGeneration[d.GPU.Generation] < hopper
 	})
 	lowLatencyKernels = serverTrait("DeepEP's low-latency kernels", func(d *Deployment) bool {
-		return d.Sharded.Exchange == work.LowLatency ||
-			(d.Sharded.Exchange == work.DeepEP && !d.use.onlyPrefills())
+		return d.Sharded.Exchange == work.LowLatency || (d.Sharded.Exchange == work.DeepEP && !d.use.onlyPrefills())
 	})
 	oversizedDispatch = serverTrait("more than 1,024 tokens in a GPU's decode batch under DeepEP (engine.max_num_seqs, with their draft tokens)",
 		func(d *Deployment) bool {
@@ -106,19 +105,19 @@ var (
 	gqaWindows     = layerTrait("sliding windows", func(a *arch.Attention) bool {
 		return a.Window > 0 && a.Latent == nil
 	})
-	// DeepEP's internode_ll.cu takes 11, and builds with its pull request 731 take 16.
+	// DeepEP's internode_ll.cu accepts 11 experts for a token, and builds with DeepEP's pull request 731 accept 16.
 	manyActiveExperts = serverTrait("more than 16 experts for a token", func(d *Deployment) bool {
 		return d.Sharded.Model.MoE() && d.Sharded.Model.Routed().TopK > 16
 	})
 	// The attention backends of these models keep all layers of a block together (supported_kv_cache_layouts).
 	packedCache = serverTrait("the packed KV cache of this model",
 		modelIn("deepseek_ref deepseek_v4 deepseek_v41 dots3_note step5").appliesTo)
-	// Its indexer keeps the newest keys in a CircularBufferManager.
+	// This model's indexer keeps the newest keys in a CircularBufferManager.
 	ringCache     = serverTrait("the indexer's cache of this model", modelIn("qwen4_exp").appliesTo)
 	beforeVLLM036 = rulesIn("vllm-0.32 vllm-0.35")
 )
 
-// The traits of a pair.
+// The traits of a pair. p is the prefill pool's deployment, and d the decode pool's.
 var (
 	prefillStages = pairTrait("a prefill pool with pipeline stages", func(p, _ *Deployment) bool {
 		return p.Layout().PP > 1
@@ -157,7 +156,7 @@ func layerTrait(text string, matches func(*arch.Attention) bool) trait {
 	return serverTrait(text, func(d *Deployment) bool { return anyAttention(d.Sharded.Model, matches) })
 }
 
-// modelIn takes a space-separated list of the values of model_type.
+// modelIn applies to models whose model_type is in the space-separated list types.
 func modelIn(types string) trait {
 	list := strings.Fields(types)
 	return serverTrait("this model", func(d *Deployment) bool {
@@ -170,7 +169,7 @@ func modelOtherThan(types string) trait {
 	return serverTrait(listed.text, func(d *Deployment) bool { return !listed.appliesTo(d) })
 }
 
-// rulesIn takes a list of the values of engine.rules.
+// rulesIn applies if engine.rules is in the space-separated list names.
 func rulesIn(names string) trait {
 	list := strings.Fields(names)
 	return serverTrait("the rules "+strings.Join(list, " or "), func(d *Deployment) bool {
@@ -178,7 +177,7 @@ func rulesIn(names string) trait {
 	})
 }
 
-// draftMethodIn takes a list of the values of engine.speculative.method.
+// draftMethodIn applies if engine.speculative.method is in the space-separated list methods.
 func draftMethodIn(methods string) trait {
 	list := strings.Fields(methods)
 	return serverTrait("speculative decoding by "+strings.Join(list, " or "), func(d *Deployment) bool {
@@ -186,7 +185,8 @@ func draftMethodIn(methods string) trait {
 	})
 }
 
-// unequalDrafts holds if only one of the pools has one of some methods.
+// unequalDrafts applies if the pools differ in their speculative method, and at least one uses a method from the
+// space-separated list.
 func unequalDrafts(methods string) trait {
 	usesMethod := draftMethodIn(methods).appliesTo
 	t := pairTrait("pools with different methods of speculative decoding", func(p, d *Deployment) bool {

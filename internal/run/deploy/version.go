@@ -9,7 +9,8 @@ import (
 // AsyncKey is the key whose default depends on the version of vLLM.
 const AsyncKey = "engine.vllm.async_scheduling"
 
-// applyVersionDefaults gives an old vLLM its default scheduling, unless a fit of that server assumed the other.
+// applyVersionDefaults turns async scheduling off for vLLM before 0.14, unless the user has set the key, or a fit of
+// that server assumed async scheduling.
 func (r *resolver) applyVersionDefaults() {
 	isOld := support.SchedulesSynchronously(r.Facts.Version, r.Latency.Engine) &&
 		strings.HasPrefix(r.Server().Rules, "vllm")

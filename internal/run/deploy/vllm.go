@@ -39,8 +39,8 @@ func (d *Deployment) contextLimit() (tokens int, limitName string) {
 	return 0, "engine.max_model_len"
 }
 
-// unchunkedBudget returns the minimum default of vLLM's token budget without chunked prefill, which is
-// the context (EngineArgs._set_default_max_num_seqs_and_batched_tokens_args). It is 0 for other engines.
+// unchunkedBudget returns the context length, to which vLLM raises its default token budget without chunked prefill
+// (EngineArgs._set_default_max_num_seqs_and_batched_tokens_args). It is 0 with chunked prefill, and for other engines.
 func (d *Deployment) unchunkedBudget() int {
 	if set, _ := d.Engine.RuleSet(); d.Engine.EnableChunkedPrefill || !strings.HasPrefix(set.Name, "vllm") {
 		return 0
@@ -80,7 +80,9 @@ func (d *Deployment) checkVLLM(refusals *refusalList) {
 				e.MaxNumBatchedTokens, e.MaxNumSeqs).
 				To(e.MaxNumSeqs))
 	}
-	if d.Latency.AllExpertGPUs && d.Sharded != nil && !d.Sharded.Model.MoE() { // ModelConfig._verify_with_expert_parallelism
+
+	// Source: ModelConfig._verify_with_expert_parallelism.
+	if d.Latency.AllExpertGPUs && d.Sharded != nil && !d.Sharded.Model.MoE() {
 		refusals.add(BadShard, "vLLM refuses expert parallelism for a model without experts; %s",
 			advice.On("latency.enable_expert_parallel", "leave out --enable-expert-parallel"))
 	}
@@ -115,7 +117,8 @@ func (d *Deployment) checkVLLM(refusals *refusalList) {
 	}
 }
 
-// ContextThatFits returns the [Deployment.LoweredContext] if vLLM's cache is too small for the present one, or else 0.
+// ContextThatFits returns the [Deployment.LoweredContext] if vLLM's cache is too small for the configured context, and
+// otherwise 0.
 func (d *Deployment) ContextThatFits() int {
 	if d.UnderVLLM() {
 		if maxTokens, isTooSmall := d.roomForContext(); isTooSmall {
@@ -131,7 +134,8 @@ func (d *Deployment) roomForContext() (maxTokens int, isTooSmall bool) {
 	context, _ := d.contextLimit()
 	maxTokens = d.Longest()
 	if m := d.Memory; m != nil && e.Layout == nil && capacity.Hybrid(d.Sharded) {
-		// A request needs less than its length in approximated windows, but a pass may need more than is reserved.
+		// Sliding windows are only approximated here, so compute the real need: they keep less than a request's length,
+		// but during a pass they may need more than is reserved.
 		room := float64(float64(maxTokens)*m.TokenBytes) + m.States
 		maxTokens = sort.Search(context, func(n int) bool {
 			return capacity.RequestBytes(d.Sharded, n+1, e.MaxNumBatchedTokens) > room

@@ -1,8 +1,8 @@
 // Package footprint states the memory that a model needs on any hardware.
 //
-// A [Question] holds the settings that name the model. A [Refusal] carries one along with the error of a GPU or
-// a checkpoint that cannot be simulated, so that a command can still give the size. The sizes come from the
-// code of the memory plan.
+// A [Question] holds the settings that name the model. A [Refusal] attaches a Question to the error about a GPU or a
+// checkpoint that cannot be simulated, so that a command can still give the size. The sizes are computed by the same
+// code as a simulation's memory plan.
 package footprint
 
 import (
@@ -37,12 +37,13 @@ type Question struct {
 	// CacheTypes are llama.cpp's types of the keys and the values in the KV cache, or "" for the default.
 	CacheTypes [2]string
 
-	// The user's GPU types, and how many there are of each (0 means 1), serve only for the speed of a GGUF checkpoint.
+	// GPUs lists the user's GPU types, and Count is the number of GPUs of each type, where 0 means 1. Both are used
+	// only for the speed of a GGUF checkpoint.
 	GPUs  []string
 	Count int
 }
 
-// Refusal is an error that does not keep a model's size from being known. Its text is that of the cause.
+// Refusal is an error after which the model's size can still be given. Its text is the text of Cause.
 type Refusal struct {
 	Cause error
 	Question
@@ -53,7 +54,7 @@ func (r *Refusal) Error() string { return r.Cause.Error() }
 // Unwrap returns the cause.
 func (r *Refusal) Unwrap() error { return r.Cause }
 
-// Size returns the answer, or nil if the model is unknown or its settings are invalid.
+// Size returns the memory that the model needs, or nil if the model is unknown or its settings are invalid.
 func (q Question) Size() *study.ModelSize {
 	size := q.checkpointSize()
 	if size == nil {
@@ -65,7 +66,6 @@ func (q Question) Size() *study.ModelSize {
 	return size
 }
 
-// unshardedModel returns the model on one GPU.
 func (q Question) unshardedModel() (*work.Deployment, error) {
 	l := &q.Latency
 	return q.Loader.Deployment(latency.Settings{
@@ -91,9 +91,9 @@ func (q Question) checkpointSize() *study.ModelSize {
 	}
 	size.Cache = capacity.RequestBytes(unsharded, size.Context, 1)
 
-	// Add the size of the weights in each format that is narrower than the checkpoint's.
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
-		// Formats of the same width differ by their scales, which take less than a tenth.
+		// Only narrower formats are listed. Formats of the same width differ by their scales, which take less than a
+		// tenth.
 		if format.Bytes < 0.9*unsharded.Weights[arch.Experts].Bytes {
 			smaller := *unsharded
 			smaller.Weights = arch.Uniform(format)

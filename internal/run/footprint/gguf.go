@@ -18,7 +18,8 @@ import (
 // shortRequestTokens is the context for which a speed is stated: the default prompt of llama-bench.
 const shortRequestTokens = 512
 
-// ggufSize sizes a GGUF checkpoint as a model of the catalogue with a number of bits for each parameter.
+// ggufSize estimates the size of a GGUF checkpoint from the catalogue's model and the bits per parameter of the file's
+// type. It returns nil if the name is not a GGUF name of a known model and size.
 func (q Question) ggufSize() *study.ModelSize {
 	file, isGGUF := modelname.ReadGGUF(q.Latency.ModelName)
 	name, _ := arch.Match(file.Model)
@@ -65,9 +66,7 @@ func (q Question) ggufSize() *study.ModelSize {
 	size.Speeds = map[string]float64{}
 	for _, gpuName := range q.GPUs {
 		gpu, err := q.Loader.GPU(gpuName)
-		if err != nil ||
-			!deploy.IsNVIDIA(&gpu) ||
-			size.Weights > float64(max(1, q.Count))*gpu.Memory {
+		if err != nil || !deploy.IsNVIDIA(&gpu) || size.Weights > float64(max(1, q.Count))*gpu.Memory {
 			continue
 		}
 		if speed, err := q.decodeSpeed(gpuName, 8*size.Weights/float64(model.Total())); err == nil {
@@ -77,10 +76,11 @@ func (q Question) ggufSize() *study.ModelSize {
 	return size
 }
 
-// sizeEnding matches a name from its number of parameters on.
+// sizeEnding matches the parameter count in a model's name, such as -30b, and all that follows it.
 var sizeEnding = regexp.MustCompile(`-[\d.]+[bt]\b.*`)
 
-// hasOtherSizes reports whether the catalogue has a model of another size whose name or alias continues a name.
+// hasOtherSizes reports whether the catalogue has a model that differs from model in size, and whose name or alias
+// begins with name.
 func hasOtherSizes(name string, model *arch.Model) bool {
 	return slices.ContainsFunc(arch.All(), func(m *arch.Model) bool {
 		if m.Total() == model.Total() {
@@ -91,11 +91,12 @@ func hasOtherSizes(name string, model *arch.Model) bool {
 	})
 }
 
-// weightsOfMXFP4 returns the bytes of a file of a model whose experts were released in MXFP4, or 0 if they are unknown.
+// weightsOfMXFP4 returns the bytes of a GGUF file of a model whose experts were released in MXFP4, or 0 if the size is
+// unknown.
 //
-// The K-quants and I-quants need rows of whole blocks. Those of gpt-oss are not, so its files keep the experts, and
-// their type applies to the other tensors (llama.cpp's issue 15117). The experts of other models are converted for
-// the small types (issue 22319), but for the larger ones only by some publishers.
+// The K-quants and I-quants need rows that consist of whole blocks. The rows of gpt-oss do not, so its files keep the
+// experts in MXFP4, and the file's type applies to the other tensors (llama.cpp's issue 15117). The experts of other
+// models are converted for the small types (issue 22319), but for the larger types only by some publishers.
 func weightsOfMXFP4(m *arch.Model, file modelname.GGUF) float64 {
 	const block, smallTypeBitsLimit = 256, 5
 	bits := file.Bits
@@ -111,8 +112,7 @@ func weightsOfMXFP4(m *arch.Model, file modelname.GGUF) float64 {
 	}
 
 	experts := m.Params()[arch.Experts]
-	return float64(float64(experts)*precision.MXFP4.Bytes) +
-		float64(float64(m.Total()-experts)*bits/8)
+	return float64(float64(experts)*precision.MXFP4.Bytes) + float64(float64(m.Total()-experts)*bits/8)
 }
 
 // cacheBits holds the bits of an element with its scales, for the types of llama.cpp's KV cache (ggml-common.h).
@@ -150,8 +150,8 @@ func (q Question) quantizeCache(size *study.ModelSize, m *arch.Model) {
 	size.CacheType = strings.Join(slices.Compact([]string{keys, values}), " and ")
 }
 
-// decodeSpeed returns the tokens per second of one request, in the integer format that is nearest to so many bits.
-// llama.cpp gives each GPU some of the layers, so further GPUs add no speed.
+// decodeSpeed returns the tokens per second of one request, with weights in int4 or int8, whichever is nearer to bits
+// per parameter. llama.cpp gives each GPU some of the layers, so further GPUs add no speed.
 func (q Question) decodeSpeed(gpu string, bits float64) (float64, error) {
 	s := latency.Defaults()
 	s.Model = "roofline"

@@ -24,13 +24,13 @@ type Settings struct {
 	Passes, Trace bool
 }
 
-// Setup describes a run to its files.
+// Setup holds what the writers need to know about a run.
 type Setup struct {
 	Settings
 	Routing rundir.Routing
 	Pools   []fleet.PoolInfo
 	Arrival workload.Settings
-	// Trace is the input, and Played the same as the driver plays it. Both are nil for a server.
+	// Trace is the input, and Played is the input as the driver plays it. Both are nil for a server.
 	Trace, Played trace.Trace
 }
 

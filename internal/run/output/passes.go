@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// passesFile is the name of the pass log.
 const passesFile = "passes.jsonl"
 
 // passFile writes the pass log.
@@ -51,8 +50,8 @@ type passLines struct {
 	shares []engine.Share
 }
 
-// Passes appends a pass in the format of a server's pass log. Simulated scheduling and forcing take no
-// time.
+// Passes appends one pass in the format of a server's pass log; see [Files.LogsPasses]. Scheduling and the forcing of
+// output tokens take no time in a simulation.
 func (l *passLines) Passes(in *cluster.Instance, pass *latency.Pass, startMs float64, ends []float64) {
 	appendField := func(name string, v int64) {
 		l.text = append(l.text, name...)

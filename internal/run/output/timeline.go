@@ -116,8 +116,7 @@ func (p *passTrack) flush() {
 	if len(p.passes) == 0 {
 		return
 	}
-	process := p.timeline.instanceProcess(
-		p.instance.Bucket(), p.instance.Pool(), p.instance.ID())
+	process := p.timeline.instanceProcess(p.instance.Bucket(), p.instance.Pool(), p.instance.ID())
 	for _, pass := range p.passes {
 		process.Pass(pass)
 	}

@@ -29,7 +29,6 @@ type callTimes struct {
 	acceptedTokens                 []int32 // tokens per pass; nil without speculation
 }
 
-// traceFile is the name of the output trace.
 const traceFile = "trace.jsonl"
 
 func newTraceWriter(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*traceWriter, error) {
@@ -100,8 +99,8 @@ func (w *traceWriter) write() error {
 	return errors.Join(err, encoder.Close())
 }
 
-// estimateStarts estimates when each task of a closed loop took its slot: no later than its own calls and,
-// because slots are taken in trace order, those of later tasks. The written tasks thus keep their
+// estimateStarts estimates when each task of a closed loop took its slot. That was no later than the task's own calls,
+// and no later than the calls of later tasks, because slots are taken in trace order. The written tasks thus keep their
 // order.
 func (w *traceWriter) estimateStarts() ([]float64, error) {
 	var starts []float64

@@ -109,8 +109,5 @@ func (b *bucketRouter) decide(decision *routing.Decision) (c routing.BucketChoic
 	if err != nil {
 		return c, b.process.fail(err)
 	}
-	return routing.BucketChoice{
-		Bucket: int32(*answer.Bucket),
-		Reason: cmp.Or(answer.Reason, routing.Program),
-	}, nil
+	return routing.BucketChoice{Bucket: int32(*answer.Bucket), Reason: cmp.Or(answer.Reason, routing.Program)}, nil
 }

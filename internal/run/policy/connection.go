@@ -40,7 +40,7 @@ type connection struct {
 	stderrTail tailBuffer
 }
 
-// connect starts a program. Its error output goes to log, or into error messages if that is nil.
+// connect starts a program. Its stderr goes to log; if log is nil, error messages quote the end of it.
 func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error) {
 	stdin, input, errIn := os.Pipe()
 	output, stdout, errOut := os.Pipe()
@@ -65,7 +65,9 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 	cmd.Stdout = stdout
 	cmd.Stderr = cmp.Or[io.Writer](log, &conn.stderrTail)
 	cmd.WaitDelay = time.Second
-	cmd.Env = append([]string{"PYTHONHASHSEED=0"}, os.Environ()...) // or Python would order sets of strings anew in each run
+
+	// Without a fixed hash seed, Python would order sets of strings differently in each run.
+	cmd.Env = append([]string{"PYTHONHASHSEED=0"}, os.Environ()...)
 
 	err := cmp.Or(errIn, errOut)
 	var stop func()
@@ -79,14 +81,14 @@ func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error
 
 	go func() {
 		conn.exitErr = cmd.Wait()
-		_ = cmd.Cancel() // ends the children that it has left
+		_ = cmd.Cancel() // ends the child processes that the program has left behind
 		stop()
 		close(conn.exited)
 	}()
 	return conn, nil
 }
 
-// call sends a message and decodes the answer. An error continues the words "the policy program".
+// call sends a message and decodes the answer. The text of an error is meant to follow the words "the policy program".
 func (c *connection) call(message, answer any) error {
 	deadline := time.Now().Add(c.timeout)
 	err := cmp.Or(c.input.SetWriteDeadline(deadline), c.output.SetReadDeadline(deadline))
@@ -121,7 +123,7 @@ func (c *connection) call(message, answer any) error {
 	return nil
 }
 
-// earlyExitError says how a program ended that no longer reads or writes.
+// earlyExitError waits for a program whose pipe has closed, and describes how it ended.
 func (c *connection) earlyExitError() error {
 	if !c.awaitExit() {
 		return errors.New("closed its standard input or output")
@@ -139,7 +141,7 @@ func (c *connection) awaitExit() bool {
 	}
 }
 
-// fail kills the program and returns the error with the end of its error output.
+// fail kills the program, and returns err together with the end of the program's stderr.
 func (c *connection) fail(err error) error {
 	c.release()
 	<-c.exited
@@ -176,7 +178,7 @@ func (c *connection) release() {
 	c.output.Close()
 }
 
-// excerpt returns the beginning of a line for a message.
+// excerpt quotes the beginning of a line for an error message.
 func excerpt(line []byte) string {
 	const maxBytes = 200
 	line = bytes.TrimSpace(line)

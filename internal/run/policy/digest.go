@@ -37,7 +37,8 @@ func (p *Program) Digest() (string, error) {
 	return fmt.Sprintf("sha256:%x", h.Sum(nil)), nil
 }
 
-// filesOf returns the present state of the files of a command. A log is taken to be its output.
+// filesOf returns a stamp of each file that a command names or finds on PATH. It skips .log files, which are assumed to
+// be the command's output.
 func filesOf(command string) (files []input.Stamp) {
 	for _, path := range append(namedFiles(command), programsOnPath(command)...) {
 		if filepath.Ext(path) != ".log" {
@@ -47,8 +48,8 @@ func filesOf(command string) (files []input.Stamp) {
 	return files
 }
 
-// launcherPattern matches the programs that only start another. They differ between machines on which a policy
-// is the same.
+// launcherPattern matches interpreters and other programs that only start another program. They are not looked up on
+// PATH for the digest, because they differ between machines that run the same policy.
 var launcherPattern = regexp.MustCompile(`^(python[0-9.]*|pypy[0-9.]*|uvx?|poetry|pipx|conda|node|npx|deno|bun|ruby|perl|java|julia|Rscript|go|cargo|(ba|da|z)?sh|env|exec|nice|nohup|stdbuf|taskset|time|timeout|tee)$`)
 
 // programsOnPath returns for each simple command the first of its words that PATH finds, other than a launcher.
@@ -109,8 +110,8 @@ func expandConfig() *expand.Config {
 	return &expand.Config{Env: expand.ListEnviron(os.Environ()...), ReadDir2: os.ReadDir}
 }
 
-// namedFiles lists the regular files that the arguments and variables of a shell command name: as a whole,
-// after "=", or as a Python module after -m. It looks in the working directory and in those of cd.
+// namedFiles lists the regular files that the arguments and variables of a shell command name: as a whole word, after
+// "=", or as a Python module after -m. It looks in the working directory and in each directory that follows cd.
 func namedFiles(command string) (files []string) {
 	dirs, previous := []string{""}, ""
 	for _, word := range shellWords(command) {
@@ -150,7 +151,7 @@ func shellWords(command string) (words []string) {
 		case *syntax.Redirect:
 			return n.Op == syntax.RdrIn
 		case *syntax.Word:
-			fields, _ := expand.Fields(config, n) // a substitution is an error, and its words follow
+			fields, _ := expand.Fields(config, n) // a command substitution fails here; the walk visits its words next
 			words = append(words, fields...)
 		}
 		return true

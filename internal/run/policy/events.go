@@ -11,7 +11,7 @@ import (
 type requestEvent struct {
 	Kind     string  `json:"kind"`
 	Row      int32   `json:"row"`
-	Instance *int32  `json:"instance"` // nil: it was cancelled while it was held
+	Instance *int32  `json:"instance"` // nil if the request was cancelled while held
 	TimeMs   float64 `json:"time_ms"`
 
 	Pool         string `json:"pool"`
@@ -105,7 +105,7 @@ func (l *eventLog) endRequest(r request) bool {
 	return task.lastCallArrived
 }
 
-// takeUnsent returns the events for a message. They are valid until the next is added.
+// takeUnsent removes and returns the events for a message. The slice is valid until the next event is added.
 func (l *eventLog) takeUnsent(nowMs float64) []requestEvent {
 	if l == nil {
 		return nil
@@ -121,7 +121,6 @@ func (l *eventLog) takeUnsent(nowMs float64) []requestEvent {
 	return events
 }
 
-// nilIfNegative returns nil for a negative number.
 func nilIfNegative(n int32) *int32 {
 	if n < 0 {
 		return nil

@@ -63,7 +63,7 @@ func (p *Process) start() (err error) {
 		return err
 	}
 
-	// The name is left out of the comparison.
+	// Only the name may differ from the first declaration.
 	d.Name = p.program.Name
 	if !reflect.DeepEqual(d, p.program.declaration) {
 		return p.fail(errors.New("has changed its roles, needs or keys since the command began"))
@@ -71,7 +71,7 @@ func (p *Process) start() (err error) {
 	return nil
 }
 
-// fail ends a started program for a reason that continues the words "the policy program".
+// fail kills a started program. The text of reason is meant to follow the words "the policy program".
 func (p *Process) fail(reason error) error {
 	p.err, p.connection = p.connection.fail(reason), nil
 	return p.err

@@ -49,11 +49,11 @@ var identifierPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
 
 const identifierRemedy = "Use up to 64 letters, digits and underscores, beginning with a letter."
 
-// Program is a command that has answered the greeting. It is not modified afterwards.
+// Program is a command that has answered the hello message. It is not modified afterwards.
 type Program struct {
 	command string
 	timeout time.Duration
-	files   []input.Stamp // those of the command that it does not write
+	files   []input.Stamp // the command's files, except for those that the program writes
 	declaration
 	keys []parameter.Parameter
 }
@@ -81,12 +81,11 @@ type declaredKey struct {
 	Default json.RawMessage `json:"default"`
 }
 
-// Describe runs a shell command until it has said what it is. A timeout of 0 is [DefaultTimeout].
+// Describe runs a shell command to read its declaration, and lets it exit. A timeout of 0 means [DefaultTimeout].
 func Describe(command string, timeout time.Duration) (*Program, error) {
 	p, err := describe(command, timeout)
-
-	// If a file has changed meanwhile, run the program again. An edit does not happen twice, so a file that changes
-	// again is the program's own output.
+	// If a file has changed meanwhile, run the program again. The user is unlikely to edit a file during both runs, so
+	// a file that changes again is taken to be the program's own output.
 	if err == nil && slices.ContainsFunc(p.files, input.Stamp.Changed) {
 		p, err = describe(command, timeout)
 	}
@@ -120,7 +119,7 @@ func describe(command string, timeout time.Duration) (*Program, error) {
 	return p, c.close()
 }
 
-// validateDeclaration validates the declaration and reads its keys.
+// validateDeclaration checks the protocol, the roles and the needs, and fills p.keys from the declared keys.
 func (p *Program) validateDeclaration() (err error) {
 	if p.Protocol != protocolVersion {
 		return usererr.New("answered with protocol %d, but Reprise speaks protocol %d", p.Protocol, protocolVersion).
@@ -193,7 +192,7 @@ func (p *Program) Needs() routing.Needs {
 	return needs
 }
 
-// Lacks lists the declared needs that are among the missing ones.
+// Lacks lists the program's declared needs that are in missing.
 func (p *Program) Lacks(missing routing.Needs) []string {
 	return slices.DeleteFunc(slices.Clone(p.declaration.Needs), func(name string) bool {
 		return needsByName[name]&missing == 0

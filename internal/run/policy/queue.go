@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// releaseMessage asks which of the held requests go now.
+// releaseMessage asks which of the held requests to send now.
 type releaseMessage struct {
 	Type  string `json:"type"`
 	Queue struct {
@@ -21,7 +21,6 @@ type releaseMessage struct {
 	Instances []instanceState `json:"instances"`
 }
 
-// releaseAnswer is the answer to a [releaseMessage].
 type releaseAnswer struct {
 	Release []struct {
 		choice
@@ -85,10 +84,7 @@ func (p *holdingPlacement) Cancel(row int32) bool {
 	_, held := p.heldByRow[row]
 	if held {
 		delete(p.heldByRow, row)
-		p.events.add(
-			routing.Notice{Kind: engine.Finished, Row: row, Target: -1, CachedTokens: -1},
-			math.NaN(),
-		)
+		p.events.add(routing.Notice{Kind: engine.Finished, Row: row, Target: -1, CachedTokens: -1}, math.NaN())
 		p.scheduleRelease(p.nowMs)
 	}
 	return held

@@ -55,14 +55,13 @@ type instanceState struct {
 	ReportedWaiting *int   `json:"reported_waiting,omitempty"`
 }
 
-// kvUsage is the KV usage of an instance.
 type kvUsage struct {
 	BlocksUsed   int `json:"blocks_used"`
 	BlocksCached int `json:"blocks_cached"`
 	BlocksTotal  int `json:"blocks_total"`
 }
 
-// explanation is what the answers of both routers have beside the choice.
+// explanation holds the optional reason and scores with which a program explains its choice of a bucket or an instance.
 type explanation struct {
 	Reason string     `json:"reason"`
 	Scores []*float64 `json:"scores"` // by candidate
@@ -71,8 +70,7 @@ type explanation struct {
 // logScores checks that there is a score for each of n candidates, if there are any, and logs them.
 func (e *explanation) logScores(n int, log func(candidate int, score float64)) error {
 	if e.Scores != nil && len(e.Scores) != n {
-		return usererr.New("gave %s for %s",
-			human.Plural(len(e.Scores), "score"), human.Plural(n, "candidate")).
+		return usererr.New("gave %s for %s", human.Plural(len(e.Scores), "score"), human.Plural(n, "candidate")).
 			Remedy("Give one score for each candidate, or remove the scores.")
 	}
 	for i, score := range e.Scores {
@@ -96,13 +94,15 @@ type routeAnswer struct {
 	choice
 	Hold bool   `json:"hold"`
 	Ask  string `json:"ask"`
-	Of   int64  `json:"of"`
+
+	// Of is the argument of the question in Ask.
+	Of int64 `json:"of"`
 }
 
 // Limits of an answer to a [routeMessage].
 const (
 	maxDelayMs   = 1e9
-	maxQuestions = 1_000_000 // in one decision, so that a program that only asks is not waited for
+	maxQuestions = 1_000_000 // in one decision, so that a program cannot ask forever
 )
 
 // Pool describes what a program routes to.
@@ -242,7 +242,8 @@ func (p *placement) decide(r *routing.Request, v routing.View) (*routeAnswer, er
 	return nil, p.process.fail(fmt.Errorf("asked %d questions without a choice", maxQuestions))
 }
 
-// acceptChoice checks a choice, and logs its scores and its priority in d, which may be nil.
+// acceptChoice validates a program's choice and converts it. It logs the scores and the priority in d, which may be
+// nil.
 func (p *placement) acceptChoice(answer *choice, row int32, d *routing.Decision) (c routing.Choice, err error) {
 	switch {
 	case answer.Instance == nil:
@@ -278,16 +279,14 @@ func (p *placement) acceptChoice(answer *choice, row int32, d *routing.Decision)
 		Priority: c.Priority,
 	}
 	offered := p.message.Instances
-	return c, answer.logScores(len(offered), func(i int, score float64) {
-		d.Score(offered[i].ID, score)
-	})
+	return c, answer.logScores(len(offered), func(i int, score float64) { d.Score(offered[i].ID, score) })
 }
 
 func (p *placement) isCandidate(id int64) bool {
 	return slices.ContainsFunc(p.message.Instances, func(in instanceState) bool { return int64(in.ID) == id })
 }
 
-// describeCandidates lists the ids that may be chosen, for a message.
+// describeCandidates lists the ids that may be chosen, for an error message.
 func (p *placement) describeCandidates() string {
 	const maxListed = 16
 	var ids []string
@@ -308,7 +307,7 @@ var needByQuestion = map[string]string{
 	"remote_ms":       "prices",
 }
 
-// answerQuestion answers a question about the view.
+// answerQuestion returns the value that the program has asked for, if it has declared the matching need.
 func (p *placement) answerQuestion(question string, arg int64, r *routing.Request, v routing.View) (any, error) {
 	switch need, ok := needByQuestion[question]; {
 	case !ok:

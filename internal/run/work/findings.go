@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// Findings returns what copies change about the trace, and names the settings that it gives nothing to act on.
+// Findings says how scaling by copies changes the trace, and which arrival settings have no effect on it.
 func Findings(t trace.Trace, arrival workload.Settings) (metrics.Findings, error) {
 	findings, err := workload.CopyFindings(t, arrival)
 	if err != nil {
@@ -41,7 +41,7 @@ func Findings(t trace.Trace, arrival workload.Settings) (metrics.Findings, error
 	return findings, err
 }
 
-// DurationFindings names a duration that outlasts the tasks of an open loop.
+// DurationFindings reports a duration that has no effect, because all tasks of an open loop start before its end.
 func (p *Prepared) DurationFindings() (findings metrics.Findings) {
 	if p.outlastsTasks() {
 		findings.Join(metrics.NoEffect("--duration",
@@ -50,8 +50,8 @@ func (p *Prepared) DurationFindings() (findings metrics.Findings) {
 	return findings
 }
 
-// DescribeGenerated restates the load of generated traffic in a summary that the driver has described, and says why
-// the run fell short of that load, if it did.
+// DescribeGenerated describes the load of generated traffic in s, and says why the run fell short of that load, if it
+// did. Call it after [workload.Driver.Describe].
 func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary, interrupted bool) {
 	if p.Generated == nil {
 		return
@@ -65,7 +65,7 @@ func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary
 	if ranToEnd {
 		frommeans.ExplainShortfall(s)
 	}
-	if ranToEnd || s.Load.Reached { // otherwise the driver has already blamed the early end
+	if ranToEnd || s.Load.Reached { // otherwise the driver has already named the early end as the cause
 		p.Generated.CheckWarmUp(&p.spec.Arrival, s)
 	}
 }

@@ -15,17 +15,18 @@ type Length struct {
 	Bound    Bound
 }
 
-// Bound says how the time of a [Length] relates to that of the run.
+// Bound says how the real duration of a run relates to [Length].Ms.
 type Bound int
 
 // The bounds of a length.
 const (
 	About   Bound = iota // the clock decides
-	AtLeast              // calls wait for answers, whose times add to it
+	AtLeast              // calls wait for earlier answers, which take further time
 	AtMost               // a limit on requests may end the run sooner
 )
 
-// Length returns the duration of a timed closed loop. It replays any other load on a server that takes no time.
+// Length estimates how long the run sends requests. A timed closed loop has its configured duration. Any other load is
+// played against an imaginary server that answers at once.
 func (p *Prepared) Length() (Length, error) {
 	limits := p.spec.Limits
 	maxMs := *cmp.Or(limits.MaxSimTimeMs, new(math.Inf(1)))
@@ -46,7 +47,6 @@ func (p *Prepared) Length() (Length, error) {
 		return length, nil
 	}
 
-	// Every call completes at the instant of its release.
 	var calls []workload.Call
 	for !driver.Drained() && driver.Next() < maxMs {
 		length.Ms = max(length.Ms, driver.Next())

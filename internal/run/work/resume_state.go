@@ -56,11 +56,11 @@ func readInfo(dir string) gjson.Result {
 	return gjson.GetBytes(firstLine, "plan.Info")
 }
 
-// IsLegacy reports whether r, which may be nil, is a folder of version 0.10.0 or earlier.
+// IsLegacy reports whether r, which may be nil, belongs to a folder of version 0.10.0 or earlier.
 func (r *ResumeState) IsLegacy() bool { return r != nil && r.Legacy }
 
-// ThinkSpreadFor returns the think spread of users who repeat a trace, given the one that was asked for, if any.
-// r is nil for a new folder.
+// ThinkSpreadFor returns the spread of the think times of users who repeat a trace. requested is the user's setting, or
+// nil. r is nil for a new folder.
 func (r *ResumeState) ThinkSpreadFor(requested *float64) *float64 {
 	switch {
 	case r == nil:

@@ -6,8 +6,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// Reply holds what one response or stream event says in a server's own members. The members that
-// OpenAI defines, and vLLM's token_ids, which others have adopted, are the caller's to read.
+// Reply holds what one response or stream event says in server-specific members. The caller must read the members that
+// OpenAI defines, and vLLM's token_ids, which other servers have adopted.
 type Reply struct {
 	From                 *Dialect     // nil if no such member was seen
 	PromptIDs, OutputIDs gjson.Result // lists
@@ -28,7 +28,6 @@ type Reply struct {
 	QueueMs, PrefillMs, DecodeMs float64
 }
 
-// memberReader reads one member for one server.
 type memberReader struct {
 	dialect *Dialect
 	read    func(gjson.Result, *Reply)

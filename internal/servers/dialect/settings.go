@@ -9,8 +9,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// Settings are the arguments of servers that affect scheduling or cost. No others are kept: SGLang reports
-// its API key among them.
+// Settings are the arguments of servers that affect scheduling or cost. No other argument is kept, because SGLang also
+// reports its API key.
 var Settings = strings.Fields(`model model_path dtype quantization cache_dtype kv_cache_dtype max_model_len context_length
 	hf_overrides rope_scaling json_model_override_args language_model_only limit_mm_per_prompt limit_per_prompt limit_mm_data_per_request
 	mm_encoder_tp_mode mm_enable_dp_encoder mm_feature_transport
@@ -38,7 +38,7 @@ var Settings = strings.Fields(`model model_path dtype quantization cache_dtype k
 	speculative_num_draft_tokens speculative_eagle_topk speculative_dflash_block_size speculative_dspark_block_size
 	speculative_draft_model_path`)
 
-// allowedMembers are the members that are kept of a setting which is an object, at any depth.
+// allowedMembers lists the members to keep, at any depth, in a setting whose value is an object.
 var allowedMembers = strings.Fields(`method model num_speculative_tokens rejection_sample_method synthetic_acceptance_length synthetic_acceptance_rates
 	text_config max_position_embeddings rope_theta rope_scaling rope_parameters rope_type type factor original_max_position_embeddings
 	image video count kv_connector kv_role kv_connector_extra_config connectors cpu_bytes_to_use cpu_bytes_to_use_per_rank lazy_offload
@@ -56,7 +56,8 @@ func Setting(name string, v gjson.Result) string {
 	return sanitizeSetting(v, maxDepth)
 }
 
-// sanitizeSetting returns v as JSON, without unlisted members and URLs that may hold secrets, or "" if nothing is left.
+// sanitizeSetting returns v as JSON, or "" if nothing is left of it. It drops nulls, malformed values, members that are
+// not in allowedMembers, and URLs that may hold secrets.
 func sanitizeSetting(v gjson.Result, depthLeft int) string {
 	if strings.HasPrefix(strings.TrimSpace(v.Str), "{") { // SGLang reports some objects as text
 		v = gjson.Parse(v.Str)
@@ -91,7 +92,7 @@ func sanitizeSetting(v gjson.Result, depthLeft int) string {
 // SettingsRow names the row of a replay's server metrics whose labels are the [Settings] on a server's own page.
 const SettingsRow = "reprise:server_config_info"
 
-// SettingsLabels returns the [Settings] at the top of a page as Prometheus labels, or "".
+// SettingsLabels returns the [Settings] at the top level of a page as Prometheus labels, or "".
 func SettingsLabels(page gjson.Result) string {
 	var labels []string
 	for name, v := range page.ForEach {

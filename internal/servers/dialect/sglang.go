@@ -17,7 +17,7 @@ var SGLang = &Dialect{
 	Plain:        []*Endpoint{sglangCompletions, sglangGenerate},
 	Pages:        []string{"/server_info", "/get_server_info"},
 	describePage: sglangDescribe,
-	// PrefillAdder reserves by max_new_tokens, and otherwise under ignore_eos.
+	// PrefillAdder reserves by max_new_tokens. Under ignore_eos, it uses a different rule.
 	ReservesByLimit: true,
 	PriorityOrder:   sglangPriorityOrder,
 	memberReaders: map[string]func(gjson.Result, *Reply){

@@ -10,8 +10,8 @@ import (
 var VLLM = &Dialect{
 	Name: "vLLM", Provider: "vllm", Owner: "vllm",
 	Native: []*Endpoint{vllmGenerate}, Plugin: []*Endpoint{Completions}, Plain: []*Endpoint{Completions},
-	// Request.__lt__ puts smaller priorities first. No page tells whether the scheduler uses them. reprise serve
-	// says if the engine that it simulates counts the other way.
+	// Request.__lt__ puts smaller priorities first. No page tells whether the scheduler uses priorities. reprise serve
+	// sets priority_order if the engine that it simulates serves larger ones first.
 	PriorityOrder: func(page gjson.Result) (bool, error) {
 		return page.Get("priority_order").Str == "largest_first", nil
 	},

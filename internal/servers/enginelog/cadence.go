@@ -6,12 +6,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// vLLM logs every 10 s by default. Lines that come sooner are of several servers, unless their gaps are regular and
-// their hit rates continuous, as those of one server with a shorter VLLM_LOG_STATS_INTERVAL are.
+// vLLM logs every 10 s by default. Lines at shorter gaps come from several servers, unless the gaps are regular and the
+// hit rates continuous. They then come from one server with a shorter VLLM_LOG_STATS_INTERVAL.
 
 const (
 	minUsualGapSeconds = UsualSeconds - 1 // times are rounded to seconds
-	maxCoincidences    = 3                // up to this many odd lines may be chance
+	maxCoincidences    = 3                // up to this many unexpected lines may be chance
 )
 
 // lineFingerprint is what tells one periodic line from another.
@@ -22,6 +22,8 @@ type lineCadence struct {
 	recent         []lineFingerprint // the lines of the last interval, and the one before
 	lastGapSeconds float64           // the latest gap that followed a busy line
 
+	// A line is early if it follows a busy line by less than minUsualGapSeconds. An early line is out of turn if it
+	// seems to come from another server.
 	numLines, numEarly, numOutOfTurn, numDuplicates int
 	earlyGapSeconds                                 float64 // the sum of the gaps before the early lines
 }
@@ -31,8 +33,7 @@ func (c *lineCadence) add(s *Sample) {
 	c.numLines++
 	c.recent = append(c.recent, current)
 	for len(c.recent) > 2 &&
-		(math.Abs(current.atSeconds-c.recent[1].atSeconds) >= UsualSeconds ||
-			len(c.recent) > maxServers) {
+		(math.Abs(current.atSeconds-c.recent[1].atSeconds) >= UsualSeconds || len(c.recent) > maxServers) {
 		c.recent = c.recent[1:]
 	}
 
@@ -76,7 +77,8 @@ var (
 		Remedy("Start each line with its server's name, as kubectl logs --prefix does.")
 )
 
-// checkCadence records what the times of an engine's lines show: an error, or a fact for the second pass over them.
+// checkCadence draws conclusions from the times of an engine's lines. It may set the log's Refusal, and record a mixed
+// server or a short logging interval for the second pass of [logReader.readTwice].
 func (r *logReader) checkCadence(src *Source) {
 	c, server := &src.cadence, src.Server
 	switch {
@@ -92,8 +94,8 @@ func (r *logReader) checkCadence(src *Source) {
 	}
 }
 
-// likeliestSource returns the engine of this rank, among those of a mixed server, that a line continues best. That is a
-// new one if all have just logged.
+// likeliestSource guesses which engine of a mixed server has logged a sample, among those with the rank of src. If all
+// of them have just logged, it adds an engine, up to maxServers.
 func (src *Source) likeliestSource(s *Sample) (best *Source) {
 	// The engines of the further servers are stored at the logged rank plus multiples of this stride.
 	const rankStride = maxRanks + 1
@@ -102,7 +104,7 @@ func (src *Source) likeliestSource(s *Sample) (best *Source) {
 	for ; src.Server.sourcesByRank[rank] != nil; rank += rankStride {
 		other := src.Server.sourcesByRank[rank]
 		gap := s.At - other.lastSample.At
-		// A line continues an engine well if it comes whole intervals later, with a similar hit rate.
+		// The line fits an engine if it follows that engine's last line by whole intervals, with a similar hit rate.
 		mismatch := math.Abs(math.Remainder(gap, UsualSeconds)) +
 			math.Abs(max(0, s.Hits)-other.lastSample.gpuHitRate)
 		isDue := math.Abs(gap) >= minUsualGapSeconds || len(src.Server.sourcesByRank) >= maxServers

@@ -1,16 +1,18 @@
 package enginelog
 
-// By the rules of this file, an engine's counts become requests and cache hits. They hold for its log and its metrics alike.
+// This file has the rules that turn an engine's counts into requests and cache hits. They apply to both logs and
+// metrics.
 
-// CancelCounter counts the requests that a client has cancelled, which are in no count of finished requests (vLLM's
-// issue 55634). In running totals, at least the finished requests have ended, and at least the begun ones that are no
-// longer open. The zero value is for counts from a server's start.
+// CancelCounter counts the requests that clients have cancelled, which vLLM does not count as finished (vLLM's issue
+// 55634). It uses two lower bounds on the total of ended requests: the finished requests, and the begun requests less
+// the open ones. The zero value is for counts from a server's start.
 type CancelCounter struct {
 	numUnaccounted int // requests that have begun, and are not known to have ended
 }
 
-// Add takes the requests that have begun and finished in an interval, and those that are open at its end. It returns
-// how many more have ended. If open is too low at times, the sum of all results is off by at most the largest such error.
+// Add takes the numbers of requests that have begun and finished in an interval, and the number open at its end. It
+// returns how many have ended without finishing. If the count of open requests is too low at times, the sum of all
+// results is off by at most the largest such error.
 func (c *CancelCounter) Add(begun, finished, open int) (cancelled int) {
 	c.numUnaccounted += begun - finished
 	cancelled = max(0, c.numUnaccounted-open)
@@ -18,8 +20,8 @@ func (c *CancelCounter) Add(begun, finished, open int) (cancelled int) {
 	return cancelled
 }
 
-// IsHandOver reports whether external tokens leave nothing of some prompts to compute. They are then the KV that a
-// prefill server has sent, and no reuse, although vLLM counts them as external hits (Scheduler.schedule).
+// IsHandOver reports whether external hits cover all prompt tokens that the GPU's cache lacks. Such tokens are KV that
+// a prefill server has sent. They are not reuse, although vLLM counts them as external hits (Scheduler.schedule).
 func IsHandOver(prompt, gpuHits, external float64) bool {
 	const nearlyAll = 0.999 // a log rounds its hit rates to 0.1 %
 	return external > 0 && gpuHits+external >= nearlyAll*prompt

@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// maxJSONDepth is the nesting below which a document's values are skipped.
+// maxJSONDepth is the depth of nesting beyond which a document's values are skipped.
 const maxJSONDepth = 16
 
 // jsonDocument finds the records of a JSON download while it streams by. A record is one of these:
@@ -18,7 +18,7 @@ type jsonDocument struct {
 	loki     lokiStreams
 }
 
-// eachJSONRecord passes on the records of one or more JSON documents. The text may end anywhere.
+// eachJSONRecord calls read for each record of one or more JSON documents. The text may be cut off anywhere.
 func eachJSONRecord(text *bufio.Reader, read func(logRecord) error) error {
 	d := jsonDocument{jsonTokens: jsonTokens{source: text}, onRecord: read}
 	for d.err == nil {
@@ -44,14 +44,14 @@ func (r logRecord) hasLine() bool {
 	return r.firstValue("log", "MESSAGE", "message", "line", "textPayload") != ""
 }
 
-// emitRecord hands over a record, unless the text has ended within it.
+// emitRecord calls onRecord, unless an error has occurred or the text has ended within the record.
 func (d *jsonDocument) emitRecord(r logRecord) {
 	if d.err == nil {
 		d.err = d.onRecord(r)
 	}
 }
 
-// readList passes on the records in the list that has just been opened.
+// readList emits the records in the list that has just been opened.
 func (d *jsonDocument) readList(depth int) {
 	namedFields := logRecord{}
 	for token := range d.untilClosed {
@@ -85,8 +85,8 @@ func (d *jsonDocument) readElement(namedFields logRecord, depth int) {
 	}
 }
 
-// readObject stores the strings of the object that has just been opened below a path of record. Its lists may hold records,
-// unless it is part of one itself.
+// readObject reads the object that has just been opened, and stores its strings in record, with path before their keys.
+// The object's lists may hold records, unless the object is itself part of a record.
 func (d *jsonDocument) readObject(record logRecord, path string, depth int, inList bool) {
 	for token := range d.untilClosed {
 		if token != '"' {

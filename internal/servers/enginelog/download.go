@@ -42,8 +42,8 @@ func CheckSize(path string) error {
 	return nil
 }
 
-// isDownload reports whether a text begins a table or a JSON document whose records are mostly lines of an engine.
-// Those of a traceback, which are indented, do not count.
+// isDownload reports whether head begins a table or a JSON document whose records are mostly lines of an engine. Other
+// lines do not count if they are indented, as in a traceback.
 func isDownload(head []byte) bool {
 	// lead is the number of engine lines less that of other lines. Reading stops once either side is far ahead.
 	const clearLead = 200
@@ -87,8 +87,8 @@ var (
 	startOfJSON = regexp.MustCompile(`^\s*(?:\[\s*)?\{`)
 )
 
-// eachRecord passes on the records of a table or a JSON document that begins with head. A text with one record on
-// each line is neither.
+// eachRecord calls read for each record of a table or a JSON document that begins with head. It ignores any other text,
+// including JSON with one record on each line.
 func eachRecord(head []byte, text io.Reader, read func(logRecord) error) error {
 	buffered := bufio.NewReaderSize(text, textfile.HeadSize)
 	skipTo := func(restOfHead []byte) {
@@ -111,8 +111,9 @@ func eachRecord(head []byte, text io.Reader, read func(logRecord) error) error {
 	return eachRow(buffered, separator, read)
 }
 
-// findTable returns a text from its header on, with the separator, or nil if it is no table. A header below a title,
-// or with other spacing, must name the column of the lines, since any sentence with a comma could pass for one.
+// findTable returns the text from a table's header on, with the separator, or nil if there is no table. A header that
+// follows a title or has unusual spacing must name a column of log lines, since any sentence with a comma could pass
+// for a header.
 func findTable(text []byte) (fromHeader []byte, separator byte) {
 	if header := tableHeader.FindSubmatch(text); header != nil {
 		return text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ",")[0]
@@ -137,18 +138,18 @@ func findTable(text []byte) (fromHeader []byte, separator byte) {
 	return text, header.Separator
 }
 
-// hasRecordLines reports whether a JSON text begins with a record that is whole in its line, and not with a list.
+// hasRecordLines reports whether the first line of a JSON text holds a whole record, and does not open a list.
 func hasRecordLines(text []byte) bool {
 	line, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
 	return unwrapRecord(string(line)).prefix != "" && !bytes.HasPrefix(line, []byte("["))
 }
 
-// eachRow passes on the rows below the header of a table.
+// eachRow calls read for each row below the header of a table.
 func eachRow(text io.Reader, separator byte, read func(logRecord) error) error {
 	const absentField = "-" // as Kibana writes it
 	rows := csv.NewReader(text)
 	rows.Comma = rune(separator)
-	rows.LazyQuotes = true // so no text is an error
+	rows.LazyQuotes = true // so that no input causes a parse error
 	rows.FieldsPerRecord = -1
 
 	names, _ := rows.Read()

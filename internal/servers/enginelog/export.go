@@ -11,19 +11,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// The format of an export is inferred from its first lookAheadBytes. One that runs backwards is buffered in full.
+// The format of an export is inferred from its first lookAheadBytes. An export with the newest lines first is buffered
+// in full, up to maxReversedBytes.
 const (
 	lookAheadBytes   = 16 << 20
 	maxReversedBytes = 1 << 30
 )
 
-// exportFormat is what only many lines together show of the way in which a log was written down.
+// exportFormat holds the properties of an exported log that can only be inferred from many lines together.
 type exportFormat struct {
-	counterFields []int        // the positions of the fields before a line that name no server
+	counterFields []int        // the positions of the prefix's fields that are counters or ids, and name no server
 	serverPIDs    map[int]bool // the process ids of syslog that name servers; nil if none do
-	// By a server's name: whether the name stands for several servers, and else the logging interval in seconds, if
-	// that is short.
-	mixedByName    map[string]bool
+	// mixedByName holds the names under which several servers log.
+	mixedByName map[string]bool
+
+	// intervalByName holds the logging intervals, in seconds, of the servers that log more often than usual.
 	intervalByName map[string]float64
 }
 
@@ -71,7 +73,8 @@ func (o *lineOrder) holdReversed(line serverLine) {
 	o.reversedLines.add(0, line, len(line.Server)+len(line.Text))
 }
 
-// decideOrder finds the order from the first lines, and passes them on.
+// decideOrder finds the order from firstLines. It moves them to reversedLines if the newest come first, and otherwise
+// hands them to the reader.
 func (o *lineOrder) decideOrder() error {
 	firstLines := o.firstLines
 	o.firstLines = nil
@@ -110,8 +113,8 @@ func (o *lineOrder) finish() error {
 	})
 }
 
-// readTwice gives lines to a trial reader and then to r, since how a server's first lines count depends on the gaps
-// between all.
+// readTwice gives lines to a trial reader and then to r, since the gaps between all of a server's lines decide how its
+// first lines count. The trial reader leaves its results in the maps of exportFormat, which the two share.
 func (r *logReader) readTwice(giveLines func(*logReader) error) error {
 	trial := newReader("")
 	trial.exportFormat = r.exportFormat
@@ -122,7 +125,7 @@ func (r *logReader) readTwice(giveLines func(*logReader) error) error {
 	return giveLines(r)
 }
 
-// surveyLines finds out what names the servers in some lines, and reports whether time mostly runs backwards in them.
+// surveyLines infers counterFields and serverPIDs from lines. It returns true if time mostly runs backwards in them.
 func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
 	lines = lists.Filter(lines, func(line scannedLine) bool { return line.message != nil })
 	r.counterFields = r.findCounters(lines)
@@ -157,8 +160,9 @@ func (r *logReader) surveyLines(lines []scannedLine) (isReversed bool) {
 	return netBackwardSteps > 0
 }
 
-// findCounters returns the positions of the fields that have a new value on most lines. The names of servers may do
-// that too, if no server had the time to log again, but only srun numbers its servers, and it starts at 0.
+// findCounters returns the positions of the prefix's fields that have a new value on most lines, such as line numbers
+// and ids. Server names look the same if no server had the time to log again. In such a short log, a field counts only
+// if it holds numbers other than 0: only srun numbers its servers, and it starts at 0.
 func (r *logReader) findCounters(lines []scannedLine) (positions []int) {
 	var columns [][]string
 	var times []float64
@@ -179,7 +183,9 @@ func (r *logReader) findCounters(lines []scannedLine) (positions []int) {
 	for i, column := range columns {
 		distinct := slices.Compact(slices.Sorted(slices.Values(column)))
 		isNumber := distinct[0] != "0" && strings.Trim(strings.Join(distinct, ""), "0123456789") == ""
-		mayBeID := exceedsInterval && len(distinct) > 2 && !strings.HasPrefix(distinct[0], "pod/") // of kubectl logs --prefix
+
+		// kubectl logs --prefix puts "pod/" before a server's name.
+		mayBeID := exceedsInterval && len(distinct) > 2 && !strings.HasPrefix(distinct[0], "pod/")
 		if 4*len(distinct) > 3*len(column) && (isNumber || mayBeID) {
 			positions = append(positions, i)
 		}
@@ -205,8 +211,8 @@ func (f *exportFormat) withoutCounters(name string) string {
 	return strings.Join(nameFields, " ")
 }
 
-// assignServerPID returns the id of the server that a process belongs to. vLLM's engines and workers are started after
-// their API server, so its id is the nearest below theirs.
+// assignServerPID returns the process id of the server that a process belongs to, and records it in serverPIDs. vLLM's
+// engines and workers are started after their API server, so the server's id is the nearest below theirs.
 func (f *exportFormat) assignServerPID(pid int, prefix string) int {
 	nearest := 0
 	if strings.Contains(prefix, "EngineCore") || strings.Contains(prefix, "Worker") {

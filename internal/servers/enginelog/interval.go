@@ -6,15 +6,16 @@ import (
 	"regexp"
 )
 
-// countRequests completes the requests of a sample of vLLM, and returns how many its engine has admitted.
+// countRequests completes the request counts of a sample of vLLM, and returns how many requests its engine has
+// admitted.
 func (s *Server) countRequests(sample *Sample) (admitted float64) {
 	src := sample.Source
 
-	// If the engine logs no count of finished requests, the server's access lines stand in, divided among its engines.
+	// If the engine does not log its finished requests, use the server's access lines, divided among its engines.
 	if !sample.Finished {
 		sample.Requests = float64(s.pendingPosts)
 		s.pendingPosts = 0
-		intervalPosts := sample.Requests // the access lines of the last interval, whichever engine's line has taken them
+		intervalPosts := sample.Requests // of the last interval, including those in other engines' samples
 		for _, other := range s.sourcesByRank {
 			if other != src && sample.At-other.lastSample.At < sample.Seconds {
 				intervalPosts += other.lastSample.Requests
@@ -39,8 +40,9 @@ func (s *Server) countRequests(sample *Sample) (admitted float64) {
 	return max(0, sample.Requests+sample.Running-src.lastSample.Running)
 }
 
-// countCancelled returns the number of requests whose clients have left. Access lines name no engine, so they are
-// counted only once all busy engines have logged. The engines of a mixed server never log together.
+// countCancelled returns the number of requests whose clients have left since the last count. Access lines name no
+// engine, so the count is put off until all busy engines have logged. A mixed server is counted at once, because its
+// engines never log together.
 func (s *Server) countCancelled(sample *Sample) (numCancelled float64) {
 	s.pendingFinished += int(sample.Requests)
 	numOpen := sample.Running + sample.Waiting
@@ -63,8 +65,7 @@ func (s *Server) countCancelled(sample *Sample) (numCancelled float64) {
 	isAlone := !s.Mixed && s.Argument("data_parallel_size").Num <= 1
 	coversPosts := sample.Source.lastSample.Server != nil || (s.FromStart && isAlone)
 	if coversPosts && !sample.Source.isDisturbed {
-		numCancelled = float64(s.cancelCounter.Add(
-			s.pendingPosts, s.pendingFinished, int(numOpen)+numLate))
+		numCancelled = float64(s.cancelCounter.Add(s.pendingPosts, s.pendingFinished, int(numOpen)+numLate))
 	}
 
 	s.pendingPosts = 0
@@ -86,7 +87,7 @@ func (src *Source) countPrompts(sample *Sample, version string, admitted, extern
 	}
 	hitRate := min(max(0, sample.Hits), 0.999)
 
-	// The attempts to admit a request into a full cache may have filled the window: see [Sample.Recounted].
+	// Attempts to admit a request into a full cache may have filled the hit rate's window: see [Sample.Recounted].
 	mayRecount := sample.Waiting > 0 && sample.Usage > 0.5
 	startsMidRun := src.lastSample.Server == nil && !server.FromStart
 	if !sample.Finished && (mayRecount || startsMidRun || server.Posts == 0) {
@@ -108,8 +109,8 @@ func (src *Source) countPrompts(sample *Sample, version string, admitted, extern
 	}
 }
 
-// countTransferredTokens returns the prompt tokens that a decode server has received. Its throughput lacks them, but
-// each request in its cache holds its prompt and, on average, half of its output.
+// countTransferredTokens estimates the prompt tokens that a decode server has received, which its throughput lacks.
+// Each request in the cache holds its prompt and, on average, half of its output.
 func (src *Source) countTransferredTokens(s *Sample, admitted float64) (tokens float64) {
 	if holding := s.Running + s.numDeferred; holding > 0 {
 		src.contextTokens = s.Usage * s.Server.CacheTokens / holding
@@ -130,14 +131,15 @@ type cacheLookups struct{ requests, tokens, hits float64 }
 // line.
 type hitRateWindow struct {
 	lines     []cacheLookups
-	isUnknown bool // it has requests that the log does not show
-	isAssumed bool // the first of the lines stands for the unknown requests
+	isUnknown bool // the window has requests that the log does not show
+	isAssumed bool // lines[0] is a guess at the unknown requests
 }
 
 const windowRequests = 1000
 
-// add returns the hits of a line, up to a limit: those of the window, less those of its earlier lines. perToken is
-// the window's hits for each logged token. An unknown window is taken to be full of requests like the line's.
+// add enters a line in the window, and returns the line's hits, at most limit. They are the window's hits less the hits
+// of earlier lines. perToken is the window's hits for each logged token. An unknown window is assumed to be full of
+// requests like the line's.
 func (w *hitRateWindow) add(current cacheLookups, perToken, limit float64) (hits float64) {
 	if current.tokens == 0 || (w.isUnknown && current.requests == 0) {
 		return current.tokens * perToken
@@ -171,8 +173,8 @@ func (w *hitRateWindow) add(current cacheLookups, perToken, limit float64) (hits
 	return current.hits
 }
 
-// refutesAssumption reports whether a line's mean prompt refutes the assumed requests. The rate of a server that has
-// just started moves so fast that a full window would need huge or negative prompts.
+// refutesAssumption reports whether a line's mean prompt length is too far from that of the assumed requests. The hit
+// rate of a server that has just started moves so fast that a full window would need huge or negative prompts.
 func refutesAssumption(assumed cacheLookups, meanPrompt float64) bool {
 	const maxRatio = 20
 	return math.Abs(meanPrompt) > maxRatio*(assumed.tokens+assumed.hits)/assumed.requests

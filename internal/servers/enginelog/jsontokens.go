@@ -8,10 +8,10 @@ import (
 )
 
 // jsonTokens streams the brackets, commas and strings of a JSON text, and skips all else. Unlike encoding/json, it
-// thereby takes the comments, trailing commas and code fences of an edited download.
+// therefore accepts the comments, trailing commas and code fences of an edited download.
 type jsonTokens struct {
 	source     *bufio.Reader
-	lastString []byte // the last string, as it is stored
+	lastString []byte // with its quotes and escapes
 	err        error  // ends the tokens; io.EOF at the end of the text
 }
 
@@ -61,7 +61,6 @@ func (t *jsonTokens) readString() {
 	}
 }
 
-// stringValue returns the value of the last string.
 func (t *jsonTokens) stringValue() string { return gjson.ParseBytes(t.lastString).Str }
 
 // untilClosed yields the remaining tokens of the current list or object. The caller must read or skip any list or

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
 
-// Kind says whether a file is an engine's log.
+// Kind says whether a file is an engine's log, and whether the log is alone in it.
 type Kind int
 
 // The kinds of files.

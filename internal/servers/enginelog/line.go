@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxLineBytes    = 1 << 18  // the rest of a longer one is skipped
+	maxLineBytes    = 1 << 18  // the rest of a longer line is skipped
 	dockerPartBytes = 16 << 10 // Docker splits longer lines (daemon/logger/copier.go)
 )
 
@@ -21,7 +21,7 @@ const (
 // it could pass for a quotation, a time, a rank or a message.
 type serverLine struct{ Server, Text string }
 
-// eachLine passes on the lines of a text as the engine wrote them: without colours, and out of their records.
+// eachLine calls read for each line of a text as the engine wrote it, without colour codes or a collector's record.
 func eachLine(text io.Reader, read func(serverLine) error) error {
 	buffered := bufio.NewReaderSize(text, maxLineBytes)
 	head, err := buffered.Peek(maxLineBytes)
@@ -62,20 +62,23 @@ func eachLine(text io.Reader, read func(serverLine) error) error {
 	}
 }
 
-// storedText is what a record holds, or a line that is in none.
+// storedText is the content of a collector's record, or a plain line.
 type storedText struct {
 	server string
 	prefix string // what a plain log would have before each line; "" if there is no record
 	lines  string
 }
 
-// emitLines gives each line its server and its prefix.
+// emitLines calls read for each line, with the prefix added, and without colour codes or surrounding space.
 func (s storedText) emitLines(read func(serverLine) error) error {
-	inner := unwrapRecord(s.lines)                             // a collector's record may hold one of the engine
-	server := strings.Clone(joinNames(s.server, inner.server)) // so that a line does not keep its whole record in memory
+	inner := unwrapRecord(s.lines) // a collector's record may wrap a JSON record of the engine
+
+	// Clone the name, so that a line does not keep its whole record in memory.
+	server := strings.Clone(joinNames(s.server, inner.server))
 
 	for part := range strings.Lines(inner.lines) {
-		plain := strings.ReplaceAll(withoutColours(s.prefix+inner.prefix+part), "\u00a0", " ") // as pasted from a web page
+		// Text that is pasted from a web page has non-breaking spaces.
+		plain := strings.ReplaceAll(withoutColours(s.prefix+inner.prefix+part), "\u00a0", " ")
 		plain = strings.TrimLeft(strings.TrimRight(plain, " \t\r\n"), " \t")
 		if err := read(serverLine{Server: server, Text: plain}); err != nil {
 			return err
@@ -113,14 +116,15 @@ func withoutColours(text string) string {
 	}
 }
 
-// scannedLine is a line, and the first message in it, if any.
+// scannedLine is a line with the kind of its message, which is nil if the line has no known message.
 type scannedLine struct {
 	serverLine
 	message      *messageKind
 	markerOffset int
 }
 
-// findMessage finds a line's message. One that is quoted belongs to a prompt or a traceback.
+// findMessage finds the first of messageKinds whose marker is in a line. It skips a quoted marker, which belongs to a
+// prompt or a traceback.
 func findMessage(l serverLine) scannedLine {
 	for i := range messageKinds {
 		if offset := strings.Index(l.Text, messageKinds[i].marker); offset >= 0 && !isQuoting(l.Text[:offset]) {
@@ -132,7 +136,7 @@ func findMessage(l serverLine) scannedLine {
 
 func (l scannedLine) prefix() string { return l.Text[:l.markerOffset] }
 
-// messageLine is a line with a message. text begins with the message's marker, and afterMarker follows that.
+// messageLine is a line that is split at its message. text begins with the marker, and afterMarker is text without it.
 type messageLine struct {
 	server                    *Server
 	prefix, text, afterMarker string
@@ -148,7 +152,7 @@ func isQuoting(prefix string) bool {
 	return hasQuote || strings.HasPrefix(prefix, "# ")
 }
 
-// openingQuote matches a single quote that is no apostrophe. It follows no word, other than Python's prefix of a string.
+// openingQuote matches a single quote that is not an apostrophe: it follows no word, except a Python string prefix.
 var openingQuote = regexp.MustCompile(`(?:^|[^\pL\pN])'|[ (=][bfr]'`)
 
 // hasSingleQuote reports whether the start of a line has a single quote, other than an apostrophe in the server's name.
@@ -167,7 +171,8 @@ func hasSingleQuote(prefix string) bool {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// numberAfter returns the number after the first of some labels that a text has, or -1.
+// numberAfter returns the number after the first of the labels that is followed by one, or -1. The label "" matches at
+// the start of the text.
 func numberAfter(text string, labels ...string) float64 {
 	const maxValue = 1e10
 	for _, label := range labels {
@@ -187,13 +192,14 @@ func numberAfter(text string, labels ...string) float64 {
 	return -1
 }
 
-// logClock counts seconds in lines that have no year.
+// logClock converts a log's timestamps, which have no year, to seconds.
 type logClock struct {
 	lastSeconds, yearStartSeconds float64
 	leapDaySeconds                float64 // 0 until the log shows a leap day in this year
 }
 
-// parseSeconds returns the last time in a text, which is the engine's own, or 0.
+// parseSeconds advances the clock to the last timestamp in a text, which is the engine's own, and returns it in
+// seconds. It returns 0 if there is none.
 func (c *logClock) parseSeconds(text string) float64 {
 	const layout, day, commonYear = "01-02 15:04:05", 86400, 1970
 	for i := len(text) - len(layout); i >= 0; i-- {

@@ -30,18 +30,18 @@ type Log struct {
 	Name string // of the file, for messages
 	Start
 	Counts
-	Servers int // those that it stands for
+	Servers int // the servers that are included
 	Others  int // the servers with other settings, which are left out
-	Earlier int // the samples from before their server's last start, likewise
+	Earlier int // the samples from before their server's last start, which are also left out
 	// Recent holds the samples in the order of their lines; of more than 50,000, only the latest.
 	Recent []Sample
 	// Deduplicated reports that Ray has dropped lines, so the counts are too low.
 	Deduplicated bool
 
-	Engines []*Source // of the servers that it stands for, by name and rank
-	Deaths  []Death   // of any server and start, by name
-	Mixed   bool      // one of the servers that it stands for is [Server.Mixed]
-	// Refusal says why the samples do not add up, if so. The settings hold even then.
+	Engines []*Source // of the included servers, sorted by name and rank
+	Deaths  []Death   // of any server and start, sorted by name
+	Mixed   bool      // one of the included servers is [Server.Mixed]
+	// Refusal, if not nil, says why the samples cannot be summed. The settings are valid even then.
 	Refusal error
 }
 
@@ -80,14 +80,15 @@ func (l *Log) WhyNoSamples() string {
 type Death struct {
 	Server    string
 	Memory    Memory
-	Served    bool // before that
+	Served    bool // the server was ready before it died
 	Restarted bool
 }
 
 // Start is what a server logs as it starts. Zero values are unknown.
 type Start struct {
 	Engine, Version string
-	// Arguments is a JSON object, which may hold secrets. With HasDefaults it lists all, and otherwise the user's.
+	// Arguments is a JSON object, which may hold secrets. It lists all arguments if HasDefaults is set, and otherwise
+	// only the user's.
 	Arguments   string
 	HasDefaults bool
 	isDataclass bool
@@ -97,21 +98,21 @@ type Start struct {
 	CacheTokens     float64 // of one engine
 	CheckpointBytes float64
 	Sequences       float64 // the limit on running requests that SGLang has derived
-	Ready           bool    // it has begun to serve
+	Ready           bool    // the server has begun to serve
 	Drafts          bool    // it uses speculative decoding
 	Aggregated      bool    // a sample is the sum of several engines
 	Silent          bool    // it has several API servers, and so logs no periodic lines
-	Partial         bool    // it has several, and each logs the whole batch but the tokens of only its own requests
+	Partial         bool    // each of several API servers logs the whole batch, but only its own requests' tokens
 	Memory          Memory
 
-	draftsByMinAccepted []float64 // in proportion, the drafts of which at least 0, 1, 2… tokens were accepted
+	// draftsByMinAccepted[i] is proportional to the number of drafts of which at least i tokens were accepted.
+	draftsByMinAccepted []float64
 }
 
 // Acceptance returns the logged probability that each draft token is accepted if those before it were, or nil.
 func (s *Start) Acceptance() (rates []float64) {
 	for i := 1; i < len(s.draftsByMinAccepted); i++ {
-		rates = append(rates,
-			min(1, s.draftsByMinAccepted[i]/cmp.Or(s.draftsByMinAccepted[i-1], 1)))
+		rates = append(rates, min(1, s.draftsByMinAccepted[i]/cmp.Or(s.draftsByMinAccepted[i-1], 1)))
 	}
 	return rates
 }
@@ -128,7 +129,7 @@ func (s *Start) Release() string {
 	return s.Version
 }
 
-// Argument returns the first of some arguments that the server has.
+// Argument returns the value of the first of the named arguments that the server has.
 func (s *Start) Argument(names ...string) gjson.Result {
 	return gjson.Get(cmp.Or(s.Arguments, s.Stated), "["+strings.Join(names, ",")+"].0")
 }
@@ -140,22 +141,20 @@ var disaggregationRole = regexp.MustCompile(`prefill|decode|kv_producer|kv_consu
 
 // HandsOver reports whether the server is a prefill or a decode worker.
 func (s *Start) HandsOver() bool {
-	return disaggregationRole.MatchString(s.Argument(
-		"disaggregation_mode",
-		"kv_transfer_config.[kv_role,kv_connector]",
-	).Raw)
+	return disaggregationRole.MatchString(
+		s.Argument("disaggregation_mode", "kv_transfer_config.[kv_role,kv_connector]").Raw)
 }
 
 // Memory is what a server logs of a lack of memory.
 type Memory struct {
-	Lacking     bool     // it has not served since it ran out
+	Lacking     bool     // the server ran out of memory, and has not served since
 	InCache     bool     // the cache was too small; otherwise the GPU was full
-	NeededBytes float64  // of KV cache, by the longest request
+	NeededBytes float64  // the KV cache that the longest request needs
 	LeastShare  float64  // the fraction of memory that the weights take
 	CacheBytes  *float64 // left for the KV cache; it may be negative
-	Context     float64  // the longest that would fit
-	Sequences   float64  // the most whose recurrent states would fit
-	FreeShare   float64  // of the GPU, if that was less than the server asked for
+	Context     float64  // the longest context that would fit
+	Sequences   float64  // the most sequences whose recurrent states would fit
+	FreeShare   float64  // the free fraction of the GPU's memory, if the server asked for more
 }
 
 // Server is one start of a server.
@@ -164,17 +163,19 @@ type Server struct {
 	Start
 	Counts
 	FromStart bool // the log has all its requests
-	// Mixed reports that it stands for several servers, whose lines have no names. Its sources are then guesses.
+	// Mixed is set if several servers log under this name, which may be empty. The source of each sample is then a
+	// guess.
 	Mixed bool
 	// Further counts the servers beyond the first that its mixed lines show.
 	Further int
 
-	scatteredArgs       string // the arguments in other lines, in Python's syntax, each between a space and a comma
+	// scatteredArgs collects the arguments for Stated, in Python's syntax, each between a space and a comma.
+	scatteredArgs       string
 	nextVersion         string // the version of its next start
 	onlyTransfers       bool   // its connector stores no KV
 	overlapsStart       bool   // it began while another start under its name was in progress
 	isStopping, hasDied bool
-	workerFailed        bool // in a call, which vLLM survives unless that was a forward pass
+	workerFailed        bool // a worker's call has failed, which vLLM survives unless it was a forward pass
 	sourcesByRank       map[int]*Source
 	clock               logClock
 
@@ -194,31 +195,34 @@ type Sample struct {
 
 	Running, Waiting float64
 	Usage            float64 // the used fraction of the KV cache
-	Held             float64 // its tokens; only SGLang logs them
+	Held             float64 // the tokens in the KV cache; only SGLang logs them
 	Output           float64 // tokens per second
-	// Prompt is vLLM's prompt tokens per second, and Cached those of them that it has reused.
+	// Prompt is vLLM's prompt tokens per second, and Cached is the part of Prompt that was reused.
 	Prompt, Cached float64
-	// HandedOver reports that a prefill server has computed them. They are 0 if the size of the cache is unknown.
+	// HandedOver is set if a prefill server has computed the prompts. Prompt is then 0 if the cache's size is unknown.
 	HandedOver bool
 	// Hits is the fraction of recent prompt tokens that any cache has held. It is negative if the log does not say.
 	Hits float64
 
-	// Requests counts those that have ended since the line before, if the engine logs how many have Finished. Otherwise
-	// they are the access lines of its whole server since any sample. A streamed answer gets that line when it begins.
+	// Finished is set if the engine logs its finished requests. Requests then counts the requests that have ended since
+	// the line before. Otherwise it counts the access lines of the whole server since the last sample of any engine. A
+	// streamed answer gets its access line when it begins.
 	Requests float64
 	Finished bool
 	Unserved float64 // further requests, whose clients have left the queue
 	Delayed  bool    // requests wait long, in a standing queue, or for an unknown time
 	// DecodeOnly reports that the same requests were decoded since the line before, and nothing else was done.
 	DecodeOnly bool
-	// Interrupted reports that several requests have run all that time, beside a prompt that is still in work.
+	// Interrupted reports that several requests ran throughout the interval, beside a prefill that is still in
+	// progress.
 	Interrupted bool
-	// Blocked reports that requests have waited all that time, although no prompt was computed.
+	// Blocked reports that requests waited throughout the interval, although no prompt was computed.
 	Blocked bool
-	// Stuck reports that the engine had requests all that time, but neither computed a token nor filled its cache.
+	// Stuck reports that the engine had requests throughout the interval, but computed no token and its cache did not
+	// change.
 	Stuck bool
-	// Recounted reports that the hit rate has moved meanwhile. Before its pull request 48860, vLLM counted each
-	// attempt to admit a request, and it makes none at max_num_seqs.
+	// Recounted reports that the hit rate has moved in a Blocked interval. Before its pull request 48860, vLLM counted
+	// each attempt to admit a request as a cache lookup. It makes no attempts at max_num_seqs.
 	Recounted bool
 
 	loggedPromptRate, gpuHitRate float64 // as logged
@@ -226,18 +230,18 @@ type Sample struct {
 	numServed                    float64 // the requests of this engine alone
 	usageGrowth                  float64 // since the line before; only for vLLM
 	sameBatch                    bool    // no request has ended or had its first token
-	keptRunning                  bool    // several have run all the time, and none has had its first token
+	keptRunning                  bool    // several requests ran throughout, and none had its first token
 }
 
-// Classify decides anew which recent samples are steady or interrupted, once the server's KV cache is known.
+// Classify recomputes DecodeOnly and Interrupted of the recent samples, once the server's KV cache is known.
 func (l *Log) Classify(cacheTokens, blockSize float64) {
 	for i := range l.Recent {
 		l.Recent[i].classify(cacheTokens, blockSize)
 	}
 }
 
-// classify finds a prompt in work if the cache has grown by more than decoding explains. vLLM counts a prompt only at
-// its first token, so a long one shows in no other way.
+// classify sets DecodeOnly and Interrupted. It infers a prefill in progress if the cache has grown by more than
+// decoding explains. vLLM counts a prompt only at its first output token, so a long prefill shows in no other way.
 func (s *Sample) classify(cacheTokens, blockSize float64) {
 	const rounding = 0.001
 	hasPrompt := (s.usageGrowth-rounding)*cacheTokens > float64(2*s.Output*s.Seconds)+float64(s.Running*blockSize)
@@ -263,7 +267,7 @@ type Counts struct {
 	QueuedRunning, QueuedUsage float64 `json:"-"`
 }
 
-// Requests returns the ended requests, or else the answered ones.
+// Requests returns the number of ended requests if the engine logs them, and otherwise the number of answered posts.
 func (c *Counts) Requests() int {
 	return cmp.Or(int(c.Finished+c.numCancelled), c.Posts)
 }

@@ -7,7 +7,7 @@ import "strconv"
 type lokiStreams struct {
 	lines         lineSorter[lokiLine]
 	servers       []string // by stream
-	hasOpenStream bool     // its lines have been read, but its labels may still follow
+	hasOpenStream bool     // a stream's lines have been read, but its labels may still follow
 	knowsOrder    bool
 }
 
@@ -64,7 +64,7 @@ func (s *lokiStreams) closeStream(server string) {
 	s.hasOpenStream = false
 }
 
-// eachRecord passes on the lines of all streams, the oldest first.
+// eachRecord calls read for the lines of all streams, the oldest first.
 func (s *lokiStreams) eachRecord(read func(logRecord) error) error {
 	return s.lines.each(func(line lokiLine) error {
 		return read(logRecord{"pod": s.servers[line.Stream], "line": line.Text})

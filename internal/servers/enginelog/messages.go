@@ -17,7 +17,7 @@ type messageKind struct {
 // The markers of the periodic lines.
 const vllmPeriodic, sglangPeriodic = "Avg prompt throughput: ", "Decode batch"
 
-// messageKinds are those of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
+// messageKinds lists the messages of vLLM up to 0.36 and of SGLang up to 1.0.1, the frequent ones first.
 var messageKinds = []messageKind{
 	{`"POST /`, (*logReader).readAccess},
 	{sglangPeriodic, (*logReader).readDecodeBatch},
@@ -68,12 +68,13 @@ var messageKinds = []messageKind{
 	{"API server: shutdown triggered", (*logReader).readShutdown},
 	{"EngineCore: trigger received signal", (*logReader).readShutdown},
 	{"SIGTERM received", (*logReader).readShutdown},
-	{"Shutting down", func(_ *logReader, l messageLine) { l.server.isStopping = l.server.isStopping || l.afterMarker == "" }}, // of Uvicorn
+
+	// This is Uvicorn's message, if nothing follows it.
+	{"Shutting down", func(_ *logReader, l messageLine) { l.server.isStopping = l.server.isStopping || l.afterMarker == "" }},
 }
 
 const gib = 1 << 30
 
-// generationRoutes are the HTTP routes that generate tokens.
 var generationRoutes = []string{"v1/chat/completions", "v1/completions", "v1/responses", "v1/messages", "generate"}
 
 // readAccess reads a line of Uvicorn, which has a dash between the client and the request.
@@ -115,7 +116,7 @@ func (r *logReader) readAcceptance(l messageLine) {
 	}
 }
 
-// configField matches the model and the layout in VllmConfig.__str__, which pastes often cut.
+// configField matches the model and the layout in VllmConfig.__str__, field by field, since a pasted line is often cut.
 var configField = regexp.MustCompile(`\b(model|max_seq_len|(?:tensor|pipeline|data)_parallel_size|quantization|kv_cache_dtype|enforce_eager|enable_prefix_caching)=('[^']*'|[\w-]+),`)
 
 // addArgument keeps the first value of an argument, since a drafter has a model too.
@@ -164,7 +165,8 @@ func (l *messageLine) isException() bool {
 	return strings.Contains(l.prefix+l.text, "Error: ") || strings.Contains(l.prefix, "Exception: ")
 }
 
-// cacheShortageReader reads an engine's exception for a cache with too little room. The log may be only its traceback.
+// cacheShortageReader returns the reader of an engine's exception for a KV cache that is too small. The exception also
+// identifies the engine, since the log may consist only of its traceback.
 func cacheShortageReader(engine string) func(*logReader, messageLine) {
 	const maxWrappedLines = 6
 	return func(r *logReader, l messageLine) {

@@ -11,7 +11,7 @@ import (
 // What an engine writes before a message is known, so any other text there names the server. These patterns match
 // text in which each digit is 0.
 const (
-	// vLLM prints its processes as Ray does its actors.
+	// vLLM prints the names of its processes in the format that Ray uses for actors.
 	engineProcess   = `\((?:APIServer|ApiServer|MainProcess|(?:DP|DPMoE)?EngineCore|(?:Vllm|Ray)?Worker|DPSupervisor|DPCoordinator)[^()]*\)`
 	engineLineStart = engineProcess +
 		`|(?:INFO|DEBUG|WARNING|WARN|ERROR|CRITICAL)\b|\[0000-00-00 00:00:00[0.,]*(?: [A-Z_]+0+)*\]|\[rank0+\]`
@@ -32,10 +32,8 @@ var (
 	// startOfMessage is for lines that lack a startOfLine, as those of a traceback do.
 	startOfMessage = regexp.MustCompile(
 		`Engine 0+:|0+ Engines |Initializing |Dumping |[CG]PU $|[\w.]*(?:Error|Exception): |[\w.]+$`)
-	namesNoServer = regexp.MustCompile(strings.Join(
-		[]string{progressBar, `\r.*`, engineLineStart, timestamp, channel, `[][()|]`},
-		"|",
-	))
+	namesNoServer = regexp.MustCompile(
+		strings.Join([]string{progressBar, `\r.*`, engineLineStart, timestamp, channel, `[][()|]`}, "|"))
 )
 
 // prefixLayout says where the server's name is, in all lines that differ only in their digits.
@@ -113,10 +111,7 @@ func (r *logReader) originOf(prefix string) lineOrigin {
 		}
 	}
 
-	origin := lineOrigin{
-		name:         r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")),
-		prefixLayout: layout,
-	}
+	origin := lineOrigin{name: r.withoutCounters(strings.Join(strings.Fields(string(text)), " ")), prefixLayout: layout}
 	if layout.pidOffset > 0 {
 		origin.pid = int(numberAfter(prefix[layout.pidOffset:], ""))
 	}
@@ -126,7 +121,7 @@ func (r *logReader) originOf(prefix string) lineOrigin {
 	return origin
 }
 
-// serverName returns the name that a line's record states, with the one in the text before its message.
+// serverName joins the server name that a line's record states with the name in the text before its message.
 func (r *logReader) serverName(recordName, prefix string) string {
 	origin := r.originOf(prefix)
 	if r.serverPIDs != nil && origin.pid > 0 {
@@ -134,7 +129,7 @@ func (r *logReader) serverName(recordName, prefix string) string {
 	}
 	nameUpTo := func(end int) string { return joinNames(recordName, strings.Trim(origin.name[:end], " :,.-")) }
 
-	// Without a start of line, the name may run on into the message.
+	// Without the engine's start of line, the name may run on into the message, so prefer the longest known name.
 	for end := len(origin.name); !origin.hasEngineStart && end >= 0; end-- {
 		endsWord := end == 0 || end == len(origin.name) || origin.name[end] == ' '
 		if endsWord && r.serversByName[nameUpTo(end)] != nil {

@@ -40,7 +40,7 @@ var (
 	enumMember      = regexp.MustCompile(`^<\w+\.(\w+): ('.*')?`)
 )
 
-// parseValue reads a value, or returns "".
+// parseValue consumes a value and returns it as JSON, or "" if it is cut off or nested too deeply.
 func (p *pythonParser) parseValue(depth int) string {
 	const maxDepth = 32
 	if len(*p) == 0 || depth > maxDepth {
@@ -89,7 +89,7 @@ func (p *pythonParser) parseItems(closer string, depth int) string {
 			return ""
 		} else {
 			isObject = true
-			name, _ := json.Marshal(strings.Trim(item, `"`)) // it may be a number
+			name, _ := json.Marshal(strings.Trim(item, `"`)) // the name may be a number
 			if value != "null" {
 				members = append(members, string(name)+":"+value)
 			}
@@ -103,7 +103,7 @@ func (p *pythonParser) parseItems(closer string, depth int) string {
 	return "[" + strings.Join(list, ",") + "]"
 }
 
-// unquote reads a string. The escapes that Python prints are also Go's.
+// unquote uses Go's rules, which cover the escapes that Python prints.
 func unquote(token string) string {
 	var text []rune
 	for rest := token[1 : len(token)-1]; rest != ""; {

@@ -19,7 +19,8 @@ type backlog struct {
 	waitedMs, numServed [6]float64 // of the latest lines
 }
 
-// add reports whether the queue stands: it has lasted, and its latest waits are more than a few forward passes.
+// add records a sample, and returns true if there is a standing queue: one that has lasted, and whose latest waits
+// exceed a few forward passes.
 func (b *backlog) add(s *Sample) (isStanding bool) {
 	const minSeconds, minWaitMs = 60, 500
 	if s.Waiting <= s.numDeferred {
@@ -37,8 +38,8 @@ func (b *backlog) add(s *Sample) (isStanding bool) {
 	return hasLasted && lists.Sum(b.waitedMs[:]) > minWaitMs*lists.Sum(b.numServed[:])
 }
 
-// overloadTracker finds an engine's periods of overload, in which waits are long by the limits of a run, or the queue
-// stands.
+// overloadTracker finds an engine's periods of overload, in which waits exceed [metrics.LongWaitMs] or there is a
+// standing queue.
 type overloadTracker struct {
 	backlog                         backlog
 	numServed                       float64
@@ -51,7 +52,7 @@ func (t *overloadTracker) add(s *Sample) {
 	t.numServed += s.numServed
 	isStanding := t.backlog.add(s)
 	s.Delayed = isStanding || s.waitsLong()
-	if t.numServed == 0 { // the wait is unknown, but that for a KV transfer is usually short
+	if t.numServed == 0 { // the wait is unknown, but a wait for a KV transfer is usually short
 		s.Delayed = s.Waiting > s.numDeferred
 	}
 
@@ -66,8 +67,8 @@ func (t *overloadTracker) add(s *Sample) {
 	t.waitingSum += s.Waiting
 }
 
-// totalDelayed counts the requests of all periods of overload, with extra requests in the latest. A period with too few
-// requests does not count.
+// totalDelayed counts the requests of all periods of overload, after adding extra to the latest period. A period with
+// fewer than [metrics.LeastDelayed] requests does not count.
 func (t *overloadTracker) totalDelayed(extra float64) float64 {
 	if t.delayedInPeriod+extra < metrics.LeastDelayed {
 		return t.delayedEarlier
@@ -75,8 +76,8 @@ func (t *overloadTracker) totalDelayed(extra float64) float64 {
 	return t.delayedEarlier + t.delayedInPeriod + extra
 }
 
-// hasQueue reports whether periods of overload delay 1 % of the requests. If the log counts too few for that
-// percentage, they must wait in a quarter of the busy samples.
+// hasQueue reports whether periods of overload delay at least 1 % of the requests. With fewer than 100 requests, it is
+// also enough that a quarter of the busy samples are delayed.
 func (src *Source) hasQueue() bool {
 	overload := &src.overload
 	delayed := overload.delayedEarlier

@@ -26,9 +26,9 @@ func Is(head []byte) bool {
 	if err != nil {
 		return false
 	}
-	head, _ = io.ReadAll(io.LimitReader(text, maxBytes)) // it ends anywhere
+	head, _ = io.ReadAll(io.LimitReader(text, maxBytes)) // head may be cut off anywhere
 
-	// A table that is no download is no log, although its cells may hold pasted logs.
+	// A table whose rows are not mostly engine lines is not a log, although its cells may hold pasted logs.
 	if tableHeader.Match(head) && !isDownload(head[:min(len(head), maxLineBytes)]) {
 		return false
 	}
@@ -36,13 +36,14 @@ func Is(head []byte) bool {
 	r := newReader("")
 	// The error for too many servers is ignored, since such a file is a log too.
 	_ = eachLine(bytes.NewReader(head), func(line serverLine) error { return r.readLine(findMessage(line)) })
-	mayBeGateway := bytes.Contains(head, []byte(`"message"`)) // its records have access lines and errors too
+	mayBeGateway := bytes.Contains(head, []byte(`"message"`)) // a gateway's records have access lines and errors too
 	return slices.ContainsFunc(r.servers, func(s *Server) bool {
 		return s.Engine != "" || (!mayBeGateway && (s.Posts > 0 || s.Memory.Lacking))
 	})
 }
 
-// Read reads a log, which may be compressed. Unless onSample is nil, it gets the samples of all starts of all servers.
+// Read reads a log, which may be compressed. It calls onSample, if not nil, for the samples of all starts of all
+// servers.
 func Read(name string, stream io.Reader, onSample func(Sample) error) (*Log, error) {
 	r := newReader(name)
 	r.onSample = onSample

@@ -35,7 +35,7 @@ func (r logRecord) set(path, text string) {
 	}
 }
 
-// addObject stores the members of an object below a path.
+// addObject stores the members of an object, with path before their keys, and returns r.
 func (r logRecord) addObject(path string, object gjson.Result) logRecord {
 	const maxPathLength = 64
 	for key, value := range object.ForEach {
@@ -98,8 +98,8 @@ func isOneLine(text string) bool { return !strings.Contains(strings.TrimSpace(te
 
 var engineLine = regexp.MustCompile(strings.ReplaceAll(engineLineStart, "0", `\d`))
 
-// downloadedText is [logRecord.text] for any names of the fields. It falls back on the longest that is a line of an
-// engine.
+// downloadedText is like [logRecord.text], but also handles unknown field names: it falls back on the longest value
+// that is a line of an engine.
 func (r logRecord) downloadedText() (prefix, text string) {
 	prefix, text = r.text()
 	if text != "" {

@@ -25,9 +25,13 @@ type Source struct {
 	netBackwardSteps  int         // the samples that are older than the one before, less the newer ones
 	overload          overloadTracker
 
-	hitWindow                      hitRateWindow
-	contextTokens, unsizedRequests float64 // of a decode server: the tokens of a request, and the requests before that was known
-	cachedTokens, computedTokens   float64 // the prompt tokens of SGLang so far
+	hitWindow hitRateWindow
+
+	// For a decode server, contextTokens is the mean KV of a request, in tokens. unsizedRequests counts the requests
+	// that were admitted while that size was unknown.
+	contextTokens, unsizedRequests float64
+
+	cachedTokens, computedTokens float64 // the prompt tokens of SGLang so far
 }
 
 const maxRanks = 1024
@@ -99,7 +103,8 @@ func (r *logReader) readThroughput(line messageLine) {
 		min(sample.Running+sample.Waiting, src.lastSample.Running+src.lastSample.Waiting) > 0
 
 	admitted := line.server.countRequests(&sample)
-	src.countPrompts(&sample, r.assumedVersion, admitted, numberAfter(line.afterMarker, "External prefix cache hit rate: ")/100)
+	src.countPrompts(&sample, r.assumedVersion, admitted,
+		numberAfter(line.afterMarker, "External prefix cache hit rate: ")/100)
 	line.server.Aggregated = strings.Contains(line.prefix, "Engines Aggregated")
 	r.recordSample(sample, VLLM)
 }
@@ -164,13 +169,12 @@ func (r *logReader) readPrefillBatch(l messageLine) {
 
 func (s *Sample) isGarbled() bool {
 	const maxRunning = 1 << 16
-	return min(s.loggedPromptRate, s.Output, s.Running, s.Waiting, s.Usage, s.Held) < 0 ||
-		s.Running > maxRunning
+	return min(s.loggedPromptRate, s.Output, s.Running, s.Waiting, s.Usage, s.Held) < 0 || s.Running > maxRunning
 }
 
 // recordSample compares a sample with the one before, and counts it.
 func (r *logReader) recordSample(sample Sample, engine string) {
-	const smallCache, largeBlock = 20_000, 64 // tokens; in doubt, decoding explains a growth
+	const smallCache, largeBlock = 20_000, 64 // in tokens; they err towards explaining the cache's growth by decoding
 	server, src := sample.Server, sample.Source
 
 	// Two samples can be compared only if they are consecutive lines of one engine, with no prefill line between them.

@@ -12,7 +12,7 @@ import (
 )
 
 // lineSorter orders more lines by time than memory would hold. It compresses them in sorted runs, and merges
-// those. Lines of equal time keep the order in which they were added. The fields of Line must be exported.
+// the runs. Lines of equal time keep the order in which they were added. The fields of Line must be exported.
 type lineSorter[Line any] struct {
 	isReversed bool // of lines with equal times, the last one added comes first
 
@@ -97,7 +97,7 @@ func (s *lineSorter[Line]) store(run []byte) *io.SectionReader {
 	return io.NewSectionReader(bytes.NewReader(run), 0, size)
 }
 
-// each passes on all lines in order. It may be called again.
+// each calls read for all lines in order. It may be called again.
 func (s *lineSorter[Line]) each(read func(Line) error) error {
 	s.compressPending()
 
@@ -123,7 +123,8 @@ type runCursor[Line any] struct {
 	rest *gob.Decoder
 }
 
-// enqueueNext puts a run that has another line into a queue that ends with the earliest line.
+// enqueueNext reads a run's next line, if any, and inserts the run into queue, which is sorted with the earliest line
+// last.
 func (s *lineSorter[Line]) enqueueNext(queue []runCursor[Line], run *gob.Decoder) []runCursor[Line] {
 	cursor := runCursor[Line]{rest: run}
 	err := run.Decode(&cursor.next)

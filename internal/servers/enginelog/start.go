@@ -103,7 +103,8 @@ func (r *logReader) readProcessFailure(l messageLine) {
 	}
 }
 
-// readEngineDead reads a fatal line that vLLM logs only once its engine has started. Its clients get the same words.
+// readEngineDead reads a fatal line that vLLM logs only once its engine has started. Clients get the same message and
+// may log it, so only a line at the level ERROR identifies the engine.
 func (r *logReader) readEngineDead(l messageLine) {
 	if strings.Contains(l.prefix, "ERROR ") {
 		l.server.Engine = VLLM
@@ -152,8 +153,8 @@ func (r *logReader) restartServer(old *Server, engine string) *Server {
 	return s
 }
 
-// finish sums up the servers that have the settings of the last start. A server without start-up lines is taken to have
-// them.
+// finish sums up the servers that have the settings of the last start. A server without start-up lines is assumed to
+// have those settings.
 func (r *logReader) finish() *Log {
 	log := &r.log
 
@@ -174,7 +175,8 @@ func (r *logReader) finish() *Log {
 	for _, server := range r.servers {
 		switch {
 		case server.Engine == "": // a router, say
-		case server.Engine != log.Engine, server.Arguments != "" && server.settingsKey() != log.settingsKey(),
+		case server.Engine != log.Engine,
+			server.Arguments != "" && server.settingsKey() != log.settingsKey(),
 			log.Arguments == "" && server.Stated != "" && server.Stated != log.Stated:
 			log.Others++
 		default:

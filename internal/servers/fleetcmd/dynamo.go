@@ -48,14 +48,14 @@ var dynamoFrontend = &routerProgram{
 	},
 }
 
-// irregularVariables holds the flags of the variables that break the rule that DYN_A_B stands for --a-b.
+// irregularVariables gives the flag of each variable that does not follow the usual rule, by which DYN_A_B sets --a-b.
 var irregularVariables = map[string]string{
 	"DYN_ROUTER_USE_KV_EVENTS": "router-kv-events",
 	"DYN_ROUTER_LOAD_AWARE":    "load-aware",
 	"DYN_OVERLAP_SCORE_WEIGHT": "router-kv-overlap-score-weight",
 }
 
-// parseDynamo reads the variables of Dynamo's frontend as flags, and then its arguments, which override them.
+// parseDynamo reads the environment variables of Dynamo's frontend as flags, and then args, which take precedence.
 func (r *Router) parseDynamo(variables map[string][]script.Word, args []script.Word) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		r.parseArgs(dynamoFlagOf(name, script.Join(variables[name]...)))
@@ -67,7 +67,8 @@ func (r *Router) parseDynamo(variables map[string][]script.Word, args []script.W
 	}
 }
 
-// dynamoFlagOf returns the arguments that a variable stands for, or nil if it does not concern the router.
+// dynamoFlagOf converts an environment variable to the equivalent arguments. It returns nil if the variable does not
+// configure the router.
 func dynamoFlagOf(variable string, value script.Word) []script.Word {
 	suffix, hasPrefix := strings.CutPrefix(variable, "DYN_")
 	regularFlag := strings.ToLower(strings.ReplaceAll(suffix, "_", "-"))
@@ -81,7 +82,8 @@ func dynamoFlagOf(variable string, value script.Word) []script.Word {
 		return []script.Word{script.Plain("--" + flag), value}
 	}
 
-	isOn := slices.Contains([]string{"true", "1", "yes", "on"}, strings.ToLower(value.Text())) // env_or_default
+	// Dynamo's env_or_default treats these values as true.
+	isOn := slices.Contains([]string{"true", "1", "yes", "on"}, strings.ToLower(value.Text()))
 	if !isOn {
 		flag = "no-" + flag
 	}
@@ -105,7 +107,7 @@ func (r *Router) IsDynamo() bool { return r.program == dynamoFrontend }
 // IgnoresKVEvents reports whether the router, which may be nil, is told to do without its workers' KV events.
 func (r *Router) IgnoresKVEvents() bool { return r != nil && r.hasFlag("no-router-kv-events") }
 
-// HiddenFlags names the unknown variables that stand where Dynamo's frontend expects a flag.
+// HiddenFlags names the unresolved variables that appear where Dynamo's frontend expects a flag.
 func (r *Router) HiddenFlags() (variables []string) {
 	if !r.IsDynamo() {
 		return nil

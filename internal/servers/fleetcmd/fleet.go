@@ -10,7 +10,7 @@ import (
 type Fleet struct {
 	Pools  []servercmd.Pool
 	Router *Router // nil if there is none
-	// RouterReplicas counts the running copies of that router. A file does not keep it.
+	// RouterReplicas counts the running copies of the router. [Fleet.MarshalJSON] does not store it.
 	RouterReplicas int
 }
 
@@ -83,7 +83,7 @@ func Parse(text string, read func(path string) ([]byte, error)) (*servercmd.Comm
 
 // Script holds the servers and routers that a script starts.
 type Script struct {
-	// Pools holds the servers by role. Only routers and other programs leave it empty.
+	// Pools holds the servers, grouped by role. It is empty if the script starts no server.
 	Pools   []servercmd.Pool
 	Routers []*Router
 

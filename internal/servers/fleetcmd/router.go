@@ -17,21 +17,23 @@ import (
 
 // routerProgram describes the command line of a router.
 type routerProgram struct {
-	name               string
-	entryPoints        []string          // its executables and Python modules
-	gateway            string            // cluster.router.gateway under cache_aware
-	policyFlag         string            // the flag that chooses the policy
-	defaultPolicy      string            // the policy without that flag
-	modeByPolicy       map[string]string // cluster.router.mode by policy
-	nearestModes       map[string]string // the most similar mode of a policy that has none
-	ranksFlag          string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
-	unmodelledPrefixes []string          // prefixes of flags that change results but set no key
+	name          string
+	entryPoints   []string          // its executables and Python modules
+	gateway       string            // cluster.router.gateway under cache_aware
+	policyFlag    string            // the flag that chooses the policy
+	defaultPolicy string            // the policy without that flag
+	modeByPolicy  map[string]string // cluster.router.mode by policy
+	nearestModes  map[string]string // the most similar mode for policies that are not modelled
 
-	renamedFlags   map[string]string // present names by earlier ones, without "no-"
-	toggleDefaults map[string]bool   // of the flags that also have a form with "no-"
+	// ranksFlag makes the router address data-parallel ranks. It is "" if the router always does so, or cannot.
+	ranksFlag          string
+	unmodelledPrefixes []string // prefixes of flags that change results but set no key
+
+	renamedFlags   map[string]string // current names by former name, without "no-"
+	toggleDefaults map[string]bool   // defaults of the flags that also have a "no-" form
 }
 
-// affectsResults reports whether a flag, without "no-", must be named if it sets no key.
+// affectsResults reports whether a flag, named without "no-", must be listed as unmodelled if it sets no key.
 func (p *routerProgram) affectsResults(flag string) bool {
 	return slices.ContainsFunc(p.unmodelledPrefixes, func(prefix string) bool {
 		return strings.HasPrefix(flag, prefix)
@@ -88,7 +90,9 @@ var routerPrograms = []*routerProgram{
 }
 
 var productionStack = &routerProgram{
-	name: "the production stack's router", entryPoints: []string{"vllm_router.app"}, policyFlag: "routing-logic",
+	name:         "the production stack's router",
+	entryPoints:  []string{"vllm_router.app"},
+	policyFlag:   "routing-logic",
 	modeByPolicy: map[string]string{"roundrobin": "round_robin", "session": "session_affinity"},
 	nearestModes: map[string]string{"prefixaware": "cache_aware", "kvaware": "cache_aware"},
 }
@@ -123,13 +127,13 @@ var routerKeys = map[string]map[string]string{
 type Router struct {
 	program       *routerProgram
 	programWord   script.Word
-	flags         map[string][]script.Word // the values of each flag, without dashes
+	flags         map[string][]script.Word // values by flag name, without the leading dashes
 	workersByRole map[string][]script.Word // the URLs of each role
 
-	guardedByVariable bool // it has [guardVariable]
+	guardedByVariable bool // [guardVariable] is set in the router's environment
 }
 
-// EndpointPicker returns the router of an InferencePool, which is declared at a word.
+// EndpointPicker returns the router of an InferencePool. declaredAt locates the router in the user's files.
 func EndpointPicker(declaredAt script.Word) *Router {
 	return &Router{
 		program: &routerProgram{
@@ -141,7 +145,8 @@ func EndpointPicker(declaredAt script.Word) *Router {
 	}
 }
 
-// Proxy returns an HTTP proxy that is declared at a word, and balances as a mode of cluster.router does.
+// Proxy returns an HTTP proxy that balances like the given cluster.router.mode. declaredAt locates the proxy in the
+// user's files.
 func Proxy(name, mode string, declaredAt script.Word) *Router {
 	return &Router{
 		program:     &routerProgram{name: name, defaultPolicy: mode, modeByPolicy: map[string]string{mode: mode}},
@@ -167,7 +172,9 @@ func parseRouter(call script.Call) *Router {
 		switch {
 		case name == "serve", name == "install":
 			return nil
-		case programIndex < 0, i > 0 && strings.HasPrefix(call.Words[i-1].Text(), "--"): // a flag's value, such as that of docker's --name
+
+		// A word after a flag is that flag's value, as with docker's --name.
+		case programIndex < 0, i > 0 && strings.HasPrefix(call.Words[i-1].Text(), "--"):
 			continue
 		}
 
@@ -180,7 +187,7 @@ func parseRouter(call script.Call) *Router {
 		router.guardedByVariable = call.Variables[guardVariable] != nil
 		if router.IsDynamo() {
 			variables := maps.Clone(call.Variables)
-			maps.Copy(variables, script.Assignments(call.Words[:i])) // of env or docker run
+			maps.Copy(variables, script.Assignments(call.Words[:i])) // set by env or docker run
 			router.parseDynamo(variables, call.Words[i+1:])
 		} else {
 			router.parseArgs(call.Words[i+1:])
@@ -222,7 +229,7 @@ func (r *Router) parseArgs(args []script.Word) {
 	}
 }
 
-// beginFlag records a flag in place of its earlier occurrences, negated or not, and returns its usual name.
+// beginFlag records a flag in place of its earlier occurrences, negated or not, and returns its canonical name.
 func (r *Router) beginFlag(spelling string) string {
 	name := strings.ReplaceAll(strings.TrimLeft(spelling, "-"), "_", "-")
 	name, isNegated := strings.CutPrefix(name, "no-")
@@ -249,7 +256,8 @@ func (r *Router) flagValue(flag string) script.Word {
 	return script.Word{}
 }
 
-// Outgrown returns the step that lets the router admit a mean number of requests in flight, or "".
+// Outgrown returns advice to raise the router's concurrency limit if inFlight, the mean number of requests in flight,
+// exceeds that limit. Otherwise it returns "".
 func (r *Router) Outgrown(inFlight float64) string {
 	const flag = "max-concurrent-requests"
 	limit, _ := strconv.Atoi(r.flagValue(flag).Text()) // any other text counts as no limit
@@ -260,14 +268,14 @@ func (r *Router) Outgrown(inFlight float64) string {
 	return ""
 }
 
-// Name returns what the router is called.
+// Name returns the router's name for messages.
 func (r *Router) Name() string { return r.program.name }
 
 // Start returns the word that names the router's program.
 func (r *Router) Start() script.Word { return r.programWord }
 
-// Workers returns the number of a role's servers that the router lists, or 0 if it discovers them or a
-// variable holds the list.
+// Workers returns the number of servers that the router lists for a role. It is 0 if the router discovers its servers,
+// or if an unresolved variable holds the list.
 func (r *Router) Workers(role string) (n int) {
 	for _, w := range r.workersByRole[role] {
 		if script.IsUnknown(w.Text()) && role == "" {
@@ -288,8 +296,8 @@ func (r *Router) Mentions(name string) bool {
 	return false
 }
 
-// RanksFlag returns the flag that the router lacks to address the given number of data-parallel ranks of each server,
-// or "".
+// RanksFlag returns the flag that the router needs to address the given number of data-parallel ranks on each server.
+// It returns "" if the command needs no change.
 func (r *Router) RanksFlag(ranks int) string {
 	flag := r.program.ranksFlag
 	switch currentRanks := cmp.Or(r.flagValue(flag).Text(), "1"); {
@@ -301,7 +309,8 @@ func (r *Router) RanksFlag(ranks int) string {
 	return ""
 }
 
-// Translate returns the keys under cluster.router for the pool of a role, or why its policy cannot be simulated.
+// Translate returns the keys under cluster.router for the pool of a role. If the router's policy cannot be simulated,
+// it returns a gap that says why.
 func (r *Router) Translate(role string) (translation servercmd.Translation, gap *servercmd.Gap) {
 	program := r.program
 	flag := program.policyFlag
@@ -334,8 +343,7 @@ func (r *Router) Translate(role string) (translation servercmd.Translation, gap 
 	}
 
 	// No prefix match exceeds a threshold of 1, so cache_aware then routes by load alone.
-	if threshold, _ := strconv.ParseFloat(r.flagValue("cache-threshold").Text(), 64); mode == "cache_aware" &&
-		threshold >= 1 {
+	if threshold, _ := strconv.ParseFloat(r.flagValue("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
 		mode = "least_loaded"
 	}
 

@@ -32,8 +32,9 @@ var guardFlag = regexp.MustCompile(`api-key|auth|jwt|tls|ssl|cert|cors|rate-limi
 // guardVariable is where vllm-router also reads --api-key-validation-urls.
 const guardVariable = "API_KEY_VALIDATION_URLS"
 
-// Lost names what a script loses of the user's router, apart from its key: the settings that guard the
-// fleet, and the others. sameProgram reports that the script starts the same program.
+// Lost lists the settings of the user's router that a launch script drops, apart from the API key. guards holds the
+// settings that restrict access to the fleet, and others the rest. sameProgram is true if the script starts the same
+// router program, and so passes the flags on.
 func (r *Router) Lost(sameProgram bool) (guards, others []string) {
 	if r.guardedByVariable {
 		guards = append(guards, guardVariable)

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// gatewaySyntax describes the command of a router that a script can start.
+// gatewaySyntax describes the command of a router that a launch script can start.
 type gatewaySyntax struct {
 	command       string
 	engine        string // the engine whose prefill and decode pools it can pair
@@ -21,12 +21,11 @@ type gatewaySyntax struct {
 	sessionHeader string // the header by which it keeps a session on a server
 }
 
-// gateways holds those routers by their value of cluster.router.gateway.
+// gateways holds the syntax for each value of cluster.router.gateway.
 var gateways = map[string]gatewaySyntax{
-	routing.VLLMRouter: {"vllm-router", "vllm", "--vllm-pd-disaggregation", "X-Session-ID"},
-	routing.SGLangRouter: {"python3 -m sglang_router.launch_router",
-		"sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
-	routing.SMG: {"python3 -m smg.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
+	routing.VLLMRouter:   {"vllm-router", "vllm", "--vllm-pd-disaggregation", "X-Session-ID"},
+	routing.SGLangRouter: {"python3 -m sglang_router.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
+	routing.SMG:          {"python3 -m smg.launch_router", "sglang", "--pd-disaggregation", "X-SMG-Routing-Key"},
 }
 
 // The modes that need more than a policy's name.
@@ -36,7 +35,7 @@ const (
 	sessionAffinity = "session_affinity"
 )
 
-// LoadPolicy is the mode that stands in for least_loaded where [ThresholdsConflict] holds.
+// LoadPolicy is the mode that replaces least_loaded if two pools' thresholds conflict; see [ThresholdsConflict].
 const LoadPolicy = "power_of_two"
 
 // Gateway returns the cluster.router.gateway that belongs to an engine.
@@ -67,8 +66,8 @@ func (p *routerProgram) policyOf(mode string) string {
 // HasPolicy reports whether the engines' routers have a policy for a mode.
 func HasPolicy(mode string) bool { return gatewayProgram(routing.VLLMRouter).policyOf(mode) != "" }
 
-// ThresholdsConflict reports whether the modes of two pools would need two values of a router's one
-// --cache-threshold.
+// ThresholdsConflict reports whether the modes of two pools need different values of --cache-threshold, which a router
+// has only once.
 func ThresholdsConflict(a, b string) bool {
 	return (a == cacheAware && b == leastLoaded) || (a == leastLoaded && b == cacheAware)
 }
@@ -77,16 +76,21 @@ func ThresholdsConflict(a, b string) bool {
 type Route struct {
 	*servercmd.Line
 	Settings routing.Settings
-	Ranks    int      // data-parallel ranks of each server
-	Servers  []string // their URLs as words of the script; an SGLang prefill server's is followed by its bootstrap port
+	Ranks    int // data-parallel ranks of each server
+
+	// Servers holds the URLs as words of the script. The URL of an SGLang prefill server is followed by its bootstrap
+	// port.
+	Servers []string
 }
 
 // RouterLine is the command of a router.
 type RouterLine struct {
-	Command string // without the addresses that it listens on; "" if no router has the policy
+	Command string // without the listen addresses; "" if no router fits the pools
 	Summary string // its program and policies, and what clients must send
+
+	// Missing holds sentences on how the command falls short of the simulated router.
 	Missing []string
-	// KeepsOwn reports that it is the program of the user's router, with that one's other flags.
+	// KeepsOwn reports that the command starts the same program as the user's router, and keeps the user's other flags.
 	KeepsOwn bool
 }
 
@@ -100,8 +104,8 @@ var adviceByMode = map[string]string{
 	"llm_d":     "put llm-d's endpoint picker before the servers, with an InferencePool",
 }
 
-// NewRouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
-// userRouter is the user's router, or nil.
+// NewRouterLine returns the command of the router in front of one pool, or of a prefill and a decode pool. userRouter
+// may be nil.
 func NewRouterLine(variables *servercmd.Variables, routes []Route, userRouter *Router) (line RouterLine) {
 	routes = slices.Clone(routes)
 	for i := range routes {
@@ -152,7 +156,8 @@ func NewRouterLine(variables *servercmd.Variables, routes []Route, userRouter *R
 	return line
 }
 
-// replaceVLLMDP turns vllm_dp into the policy of a router that leaves the ranks to vLLM.
+// replaceVLLMDP replaces the mode vllm_dp, which no router has. If each server is one vLLM instance, the router picks a
+// server at random and leaves the ranks to vLLM. Otherwise least_loaded approximates the mode.
 func (r *RouterLine) replaceVLLMDP(route *Route) {
 	s := &route.Settings
 	if s.Mode != routing.VLLMDP {
@@ -193,7 +198,7 @@ func (r *RouterLine) chooseGateway(routes []Route, userRouter *Router) string {
 	return Gateway(engine)
 }
 
-// policyArgs returns the flags that choose the policies and set their keys.
+// policyArgs returns the flags that choose and tune each pool's policy.
 func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []string) {
 	var tuning []string
 	for i, route := range routes {
@@ -231,9 +236,9 @@ func (r *RouterLine) policyArgs(program *routerProgram, routes []Route) (args []
 	return append(args, tuning...)
 }
 
-// singleServerPolicy returns the flag and the mode for a pool of one server that shall have power_of_two. The routers
-// reject that policy for a single URL, whatever its ranks (ConfigValidator::validate_compatibility). They
-// check --policy against the URLs of both pools, and a pool without a policy of its own follows it.
+// singleServerPolicy returns the flag and the mode for a pool of one server that should use power_of_two. The routers
+// reject that policy for a single URL, however many ranks the server has (ConfigValidator::validate_compatibility). But
+// they check --policy against the URLs of both pools together, and a pool without a policy of its own follows --policy.
 func (r *RouterLine) singleServerPolicy(route Route) (flag, mode string) {
 	switch {
 	case route.Role != "":
@@ -317,7 +322,8 @@ func (r *RouterLine) workerArgs(gateway gatewaySyntax, routes []Route) []string 
 	return args
 }
 
-// scriptManagedFlag matches the flags of a router that say where it runs, or whom it sends what.
+// scriptManagedFlag matches the router flags that a launch script decides itself, such as addresses, server lists and
+// policies.
 var scriptManagedFlag = regexp.MustCompile(
 	`^(host|port|prometheus-(host|port)|worker-.*|(prefill|decode)(-.*)?|policy|.*pd-.*|mini-lb|kv-.*|api-key|` +
 		`.*discovery.*|selector|dp-aware|intra-node-.*|cache-threshold|balance-.*|eviction-.*|max-tree-size|)$`)

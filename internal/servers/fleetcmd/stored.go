@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// storedFleet is a fleet as a file keeps it.
+// storedFleet is the JSON form of a [Fleet].
 type storedFleet struct {
 	Pools  []storedPool  `json:"pools"`
 	Router *storedRouter `json:"router,omitempty"`
@@ -24,7 +24,7 @@ type storedPool struct {
 
 type storedRouter struct {
 	Name      string   `json:"name"`
-	Mode      string   `json:"mode,omitempty"` // without arguments
+	Mode      string   `json:"mode,omitempty"` // of the program's default policy
 	Arguments []string `json:"arguments,omitempty"`
 	Guarded   bool     `json:"guarded_by_variable,omitempty"`
 }
@@ -52,8 +52,7 @@ func (f *Fleet) toStored(v *servercmd.Variables) (s storedFleet) {
 		for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 			s.Router.Arguments = append(s.Router.Arguments, "--"+name)
 			for _, w := range r.flags[name] {
-				s.Router.Arguments = append(s.Router.Arguments,
-					v.StoredWord(v.Hide("--"+name, w.Text())))
+				s.Router.Arguments = append(s.Router.Arguments, v.StoredWord(v.Hide("--"+name, w.Text())))
 			}
 		}
 	}
@@ -80,14 +79,13 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 			Commands: []*servercmd.Command{c},
 		})
 	}
-	if !slices.Equal(roles, []string{""}) &&
-		!slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
+	if !slices.Equal(roles, []string{""}) && !slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
 		return usererr.New(
 			"pools must hold one pool without a role, or a prefill and a decode pool, but has the roles %q",
 			roles)
 	}
 
-	// A router that is no known program is restored from its name and mode alone.
+	// A router that is not in routerPrograms, such as a proxy, is restored from its name and mode alone.
 	if r := stored.Router; r != nil {
 		f.Router = Proxy(r.Name, r.Mode, script.Word{})
 		if i := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return p.name == r.Name }); i >= 0 {

@@ -15,17 +15,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
-// Autoscaler is what decides the number of a pool's servers in place of their replicas.
+// Autoscaler describes a controller that decides the number of a pool's servers, overriding their replica count.
 type Autoscaler struct {
+	// At locates the autoscaler in the files.
 	At script.Word
-	// Settings holds the keys of cluster.scaling that stand for it, unless NotModelled says why there are none.
+	// Settings holds the equivalent keys of cluster.scaling, unless NotModelled says why there are none.
 	Settings    []servercmd.Setting
 	NotModelled error
-	// IsPlanner reports that it is NVIDIA Dynamo's Planner, which all pools share.
+	// IsPlanner reports that the autoscaler is NVIDIA Dynamo's Planner, which all pools share.
 	IsPlanner bool
-	// OlderVersion is that of a Planner from before the simulated one, or "".
+	// OlderVersion is the Planner's version if it predates the simulated version, and otherwise "".
 	OlderVersion string
-	// NeedsOverrides reports that the Settings are not valid as they stand.
+	// NeedsOverrides reports that Settings fail validation unless the user overrides some keys.
 	NeedsOverrides bool
 
 	minReplicas, maxReplicas int // 0 if the files do not say
@@ -36,7 +37,7 @@ func (a *Autoscaler) Varies() bool {
 	return a != nil && (a.maxReplicas == 0 || a.minReplicas != a.maxReplicas)
 }
 
-// clampReplicas returns the size at which the autoscaler keeps a pool that has the given number of replicas.
+// clampReplicas limits a replica count to the autoscaler's bounds.
 func (a *Autoscaler) clampReplicas(replicas int) int {
 	return min(max(replicas, a.minReplicas), cmp.Or(a.maxReplicas, maxCount))
 }
@@ -91,7 +92,8 @@ func (w *workload) hasNestedReplicas() bool {
 	return w.replicaOwner.parent != nil && w.replicaOwner.parent.parent != nil
 }
 
-// isAutoscalerOf reports whether the object is an autoscaler of another. One that KEDA has made stands for its owner.
+// isAutoscalerOf reports whether the object scales target. An autoscaler whose owner is in the files does not count,
+// such as the HorizontalPodAutoscaler that KEDA creates for a ScaledObject.
 func (o *manifestObject) isAutoscalerOf(target *manifestObject) bool {
 	ref := o.get("spec", "scaleTargetRef")
 	kind := ref.get("kind").text()
@@ -129,7 +131,7 @@ func (m *nestedMapping) builtInAutoscaler() *Autoscaler {
 	}
 }
 
-// asCount returns the value of an integer, or 0.
+// asCount returns an integer value, clamped to between 0 and [maxCount]. Any other value gives 0.
 func (n yamlNode) asCount() int {
 	v, _ := strconv.Atoi(n.text())
 	return min(max(v, 0), maxCount)
@@ -169,7 +171,9 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 	switch {
 	case triggers == nil:
 		return nil, errors.New("it follows the use of CPUs")
-	case a.minReplicas == 0 && !scalesFromZero: // only a pod reports an engine's gauges, and KEDA reads an empty result as 0
+
+	// Only a running pod reports an engine's gauges, and KEDA reads an empty result as 0.
+	case a.minReplicas == 0 && !scalesFromZero:
 		return nil, errors.New("it may remove the last server, and then has no metric to start one")
 	case spec.get("advanced", "scalingModifiers").exists(), spec.get("idleReplicaCount").exists():
 		return nil, errors.New("scalingModifiers and idleReplicaCount are not modelled")
@@ -195,8 +199,8 @@ func (a *Autoscaler) translate(scaler *manifestObject) (settings []servercmd.Set
 	return settings, nil
 }
 
-// pausedBy returns the annotation that pauses a ScaledObject, or "". Any value but a false one pauses it, and so does
-// any number of replicas (NeedToBePausedByAnnotation).
+// pausedBy returns the annotation that pauses a ScaledObject, or "". A pause annotation takes effect unless its value
+// is false, and paused-replicas does with any value, even 0 (NeedToBePausedByAnnotation).
 func (o *manifestObject) pausedBy() string {
 	const paused = "autoscaling.keda.sh/paused"
 	for key, value := range o.get("metadata", "annotations").entries() {
@@ -215,9 +219,10 @@ var (
 	// podLabel matches the labels whose values differ among the pods or the ranks of one workload.
 	podLabel = regexp.MustCompile(
 		`(?i)(^|[,_])(pod|instance|node|host|engine|rank|worker|replica)(_?(name|ip|id))?($|,)`)
-	// pickerGauge matches the metrics of llm-d's endpoint picker, which stand for all its servers together.
+	// pickerGauge matches the metrics of llm-d's endpoint picker, which cover all its servers together.
 	pickerGauge = regexp.MustCompile(`flow_control_(queue_size|pool_saturation)|llm_d_epp_request_running`)
-	// gaugePatterns match the metrics of vLLM, SGLang and that picker, also under the names that adapters give them.
+	// gaugePatterns match the metrics of vLLM, SGLang and the endpoint picker, also under the names that metrics
+	// adapters give them.
 	gaugePatterns = []struct {
 		name   *regexp.Regexp
 		metric string
@@ -251,14 +256,11 @@ func hpaTrigger(item yamlNode) fleet.Trigger {
 	}
 }
 
-// promQuery holds the parts of a [plainQuery]. They are empty for any other.
+// promQuery holds the parts of a query that matches [plainQuery]. It is zero for any other query.
 type promQuery struct{ aggregation, groupBy, gauge, fallback string }
 
 func queryOf(trigger yamlNode) promQuery {
-	m := plainQuery.FindStringSubmatch(strings.Join(
-		strings.Fields(trigger.get("metadata", "query").text()),
-		"",
-	))
+	m := plainQuery.FindStringSubmatch(strings.Join(strings.Fields(trigger.get("metadata", "query").text()), ""))
 	if m == nil {
 		return promQuery{}
 	}
@@ -277,8 +279,8 @@ func (q promQuery) hasSeveralSeries() bool {
 	return q.aggregation == "" || podLabel.MatchString(q.groupBy) || keepsFallback
 }
 
-// isSimulated reports whether the query gives what [fleet.Trigger] computes under a metric type. KEDA divides
-// a sum among the pods, and takes a mean as it is only with the type Value.
+// isSimulated reports whether the query gives what [fleet.Trigger] computes under a metric type. KEDA divides the
+// result by the number of pods unless the type is Value, so a mean is right only with that type.
 func (q promQuery) isSimulated(metricType string) bool {
 	switch {
 	case metricOf(q.gauge) == "saturation": // a sum would add up its stages
@@ -289,7 +291,8 @@ func (q promQuery) isSimulated(metricType string) bool {
 	return q.aggregation == "sum" || q.aggregation == ""
 }
 
-// kedaTrigger reads a trigger of Prometheus.
+// kedaTrigger reads a Prometheus trigger of a ScaledObject. It returns the zero value for a trigger that is not
+// simulated.
 func kedaTrigger(item yamlNode) (t fleet.Trigger) {
 	metadata, metricType := item.get("metadata"), cmp.Or(item.get("metricType").text(), "AverageValue")
 	q := queryOf(item)
@@ -310,7 +313,7 @@ func snakeCase(name string) string {
 	return strings.ToLower(capitalLetter.ReplaceAllString(name, "_$0"))
 }
 
-// snakeCased returns a value for JSON, with the keys spelled as those of a configuration.
+// snakeCased converts the node to a value for json.Marshal, with keys in snake case as in Reprise's configuration.
 func (n yamlNode) snakeCased() any {
 	if n.isMapping() {
 		fields := map[string]any{}

@@ -32,7 +32,8 @@ const maxContainers = 512
 // commandKeys are joined in this order. Compose has the first two, and Kubernetes the last two.
 var commandKeys = []string{"entrypoint", "command", "args"}
 
-// readContainers returns the containers that start a server or a router, or that may and cannot be read.
+// readContainers returns the containers that start a server or a router. It includes containers that seem to start one,
+// but whose command cannot be read.
 func readContainers(set *objectSet) (containers []*container, err error) {
 	candidates := set.findMappings(mayStartServer)
 	if len(candidates) > maxContainers {
@@ -52,13 +53,12 @@ func readContainers(set *objectSet) (containers []*container, err error) {
 	return containers, nil
 }
 
-// findMappings returns the mappings that pass a test, in the objects that may hold containers of their own.
+// findMappings returns the mappings that pass a test. It skips charts, Secrets, ConfigMaps, and objects whose owner is
+// in the files too.
 func (s *objectSet) findMappings(passes func(*nestedMapping) bool) (matches []*nestedMapping) {
 	for _, o := range s.objects {
-		if _, owned := o.ownerRef(); owned ||
-			slices.Contains(chartKinds, o.kind) ||
-			o.kind == "Secret" ||
-			o.kind == "ConfigMap" {
+		if _, owned := o.ownerRef(); owned || slices.Contains(chartKinds, o.kind) ||
+			o.kind == "Secret" || o.kind == "ConfigMap" {
 			continue
 		}
 		(&nestedMapping{yamlNode: o.yamlNode, object: o}).walk(func(mapping *nestedMapping) {
@@ -128,7 +128,7 @@ func readContainer(mapping *nestedMapping) *container {
 	return c
 }
 
-// commandWords returns the words of the container's command.
+// commandWords joins the values of [commandKeys] into one command, and expands their variables.
 func (c *container) commandWords() (words []script.Word, err error) {
 	env := c.env
 	expand := env.expandKubernetes
@@ -153,7 +153,7 @@ func (c *container) commandWords() (words []script.Word, err error) {
 		}
 	}
 
-	// Tools such as envsubst fill in the variables that no shell will, which are those outside the script of "sh -c".
+	// No shell expands the variables outside the script of "sh -c", so assume that a tool such as envsubst does.
 	if !env.isCompose {
 		scriptIndex := script.InlineScriptIndex(words)
 		for i := range words {
@@ -203,8 +203,7 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 		return i >= len(words) || strings.HasPrefix(words[i].Text(), "-")
 	}
 
-	overridesEntryPoint := c.get("entrypoint").exists() ||
-		(!c.object.isCompose && c.get("command").exists())
+	overridesEntryPoint := c.get("entrypoint").exists() || (!c.object.isCompose && c.get("command").exists())
 	switch {
 	case isFrontend(c.nestedMapping):
 		return program("dynamo.frontend")
@@ -222,9 +221,7 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 
 	// Assume "vllm serve" if the arguments name a model, and the image or the TP flag points to vLLM.
 	isVLLMImage := strings.Contains(c.image, "vllm")
-	hasPositionalModel := !isFlag(0) &&
-		isFlag(1) &&
-		!hasFlag(modelFlag) &&
+	hasPositionalModel := !isFlag(0) && isFlag(1) && !hasFlag(modelFlag) &&
 		(len(words) > 1 || strings.Contains(words[0].Text(), "/"))
 	namesModel := (isFlag(0) && hasFlag(modelFlag)) || (hasPositionalModel && isVLLMImage)
 	if namesModel && (isVLLMImage || hasFlag(tpSizeFlag)) {
@@ -233,15 +230,15 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 	return nil
 }
 
-// locateError adds the file and the line to an error in the command, and leaves out what may quote the file. It returns
-// nil if the command does not look like a server's.
+// locateError adds the file and the line to an error in the command, and replaces a message that may quote the file. It
+// returns nil if the command does not look like a server's.
 func (c *container) locateError(err error) error {
 	offset := c.offset()
 	mentions := func(pattern *regexp.Regexp) bool {
 		return slices.ContainsFunc(commandKeys, func(key string) bool { return c.get(key).containsMatch(pattern) })
 	}
 
-	// An error that knows its position points there, and any other points to the container.
+	// Point to the error's own position if it has one, and otherwise to the container.
 	var errSpan script.Span
 	isServerError := false
 	if e, ok := errors.AsType[*servercmd.Error](err); ok {
@@ -288,7 +285,7 @@ func (c *container) composeMount(volume yamlNode) servercmd.Mount {
 
 // mounts lists the container's mounts. In a Kubernetes volume without a path, the source starts at the volume's root.
 func (c *container) mounts() (mounts []servercmd.Mount) {
-	// In a compose file, a relative source starts at the file's directory.
+	// In a compose file, a relative source is resolved against the file's directory, if the result exists.
 	for _, volume := range c.get("volumes").items() {
 		m := c.composeMount(volume)
 		localPath := filepath.Join(c.folder(), m.Source)
@@ -330,7 +327,9 @@ func (c *container) readMountedFile(file string) ([]byte, error) {
 
 	for _, volume := range c.get("volumes").items() {
 		m := c.composeMount(volume)
-		if rest, ok := m.Holds(file); ok && strings.HasPrefix(m.Source, ".") { // only paths relative to the compose file
+
+		// Only sources relative to the compose file are read.
+		if rest, ok := m.Holds(file); ok && strings.HasPrefix(m.Source, ".") {
 			f, err := Open(filepath.Join(c.folder(), m.Source, rest))
 			if err == nil && len(f.Text) > script.MaxText {
 				err = usererr.New("%s exceeds the limit of %s bytes for a file of server flags",

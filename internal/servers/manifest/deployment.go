@@ -21,15 +21,16 @@ type Deployment struct {
 	// Sites says where each pool of the fleet runs.
 	Sites  []*Site
 	Unread Unread
-	// AssumedRouter is a sentence on the policy of a router whose files may not state it, or "".
+	// AssumedRouter is a sentence on what was assumed about a router that the files do not fully describe, or "".
 	AssumedRouter string
 
 	source       *sourceText
 	workloadName string       // as it was given to Read
-	containers   []*container // with those of other workloads
+	containers   []*container // including the containers of other workloads
 }
 
-// IsLoneServer reports whether the files have one server, and nothing that would spread requests over more.
+// IsLoneServer reports whether the fleet is one server of a compose file without a router, so that nothing would spread
+// requests over more servers.
 func (d *Deployment) IsLoneServer() bool {
 	return d.Router == nil &&
 		len(d.Pools) == 1 &&
@@ -42,10 +43,10 @@ type Site struct {
 	GPU        string // its name in the catalogue, or ""
 	GPUsPerPod int    // 0 if the files do not say
 	Pods       int    // number of pods that one server spans
-	// Autoscaled reports that something else than the files decides the number of servers.
+	// Autoscaled reports that an autoscaler decides the number of servers, instead of the replica count.
 	Autoscaled bool
-	Autoscaler *Autoscaler // nil unless it is autoscaled
-	// Fraction says how its servers get less than a GPU each, or is "".
+	Autoscaler *Autoscaler // nil unless Autoscaled
+	// Fraction names the setting that gives each server less than a whole GPU, or is "".
 	Fraction string
 	// Notes holds sentences on what was assumed.
 	Notes []string
@@ -75,9 +76,7 @@ func readDeployment(s *sourceText, name string) (*Deployment, error) {
 		return nil, err
 	}
 
-	servers := lists.Filter(d.containers, func(c *container) bool {
-		return len(c.Pools) > 0 || c.err != nil
-	})
+	servers := lists.Filter(d.containers, func(c *container) bool { return len(c.Pools) > 0 || c.err != nil })
 	if servers == nil {
 		return nil, set.noServerError()
 	}
@@ -113,7 +112,7 @@ func readDeployment(s *sourceText, name string) (*Deployment, error) {
 	return d, nil
 }
 
-// Where returns the file and the line of a word, or "" if it stands nowhere.
+// Where returns the file and the line of a word, or "" if the word has no position in the files.
 func (d *Deployment) Where(w script.Word) string {
 	if span := w.Used(); span.To > 0 {
 		return d.source.fileLine(int(span.From))
@@ -121,7 +120,7 @@ func (d *Deployment) Where(w script.Word) string {
 	return ""
 }
 
-// Files names the files.
+// Files returns the names of the files in the order in which they were read.
 func (d *Deployment) Files() (names []string) {
 	for _, f := range d.source.files {
 		names = append(names, f.name)
@@ -129,8 +128,8 @@ func (d *Deployment) Files() (names []string) {
 	return names
 }
 
-// findRouter finds the router of the chosen servers. If the files hold others too, it is one that
-// shares an object with them or names them, or else one that names no server at all.
+// findRouter sets the router of the chosen servers. If the files hold other servers too, the router must share an
+// object with a chosen server or name one. Failing that, a router in the same namespace that names no server is taken.
 func (d *Deployment) findRouter(set *objectSet, chosen, servers []*container) error {
 	var related, discovering []*fleetcmd.Router
 	for _, c := range d.containers {
@@ -174,7 +173,7 @@ func (d *Deployment) findRouter(set *objectSet, chosen, servers []*container) er
 	return nil
 }
 
-// addRouterContainer records what a container of the fleet's router says besides its command.
+// addRouterContainer counts the router replicas of a container, and notes if unread variables may configure the router.
 func (d *Deployment) addRouterContainer(c *container) {
 	replicas := c.RunningRouters()
 	counts, _ := c.replicaCounts()
@@ -230,8 +229,8 @@ func (d *Deployment) findPools(workloads []*workload) error {
 	return nil
 }
 
-// formsOneFleet reports whether the workloads of a site are equal, and the router lists exactly their servers or
-// a proxy stands before them.
+// formsOneFleet reports whether the workloads of a site are equal, and the router lists as many servers as the pool
+// has. Without a router, it looks for a proxy in front of the servers, and makes that proxy the fleet's router.
 func (d *Deployment) formsOneFleet(site *Site, pool servercmd.Pool) bool {
 	workloads := site.workloads
 	describe := func(w *workload) string {
@@ -251,7 +250,7 @@ func (d *Deployment) formsOneFleet(site *Site, pool servercmd.Pool) bool {
 	return equal && d.Router.Workers(pool.Role) == pool.Servers
 }
 
-// newPool describes equal workloads.
+// newPool combines the workloads of one role into a pool and its site. It assumes that they are equal.
 func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	first := workloads[0]
 	leader := first.leader()
@@ -268,7 +267,7 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 			site.Autoscaler = a
 			servers = a.clampReplicas(servers)
 
-			// A count of 0 replicas does not leave the size unknown if the autoscaler's minimum raises it.
+			// With "replicas: 0", the autoscaler's minimum gives the size.
 			statesZeroReplicas := len(w.replicaCounts) == 1 && w.replicaCounts[0].value == 0
 			known = known || (servers > 0 && statesZeroReplicas)
 		}
@@ -291,7 +290,7 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	return pool, site
 }
 
-// podLayout returns the GPUs of each of a server's pods, or 0, and the number of those pods.
+// podLayout returns the GPUs per pod, or 0 if the files do not say, and the number of pods that one server spans.
 func (w *workload) podLayout() (gpus, pods int) {
 	if counts := w.leader().gpuCounts(); counts != nil && counts[0].value > 0 {
 		gpus = counts[0].value
@@ -302,8 +301,8 @@ func (w *workload) podLayout() (gpus, pods int) {
 	return gpus, (w.command().GPUs() + gpus - 1) / gpus
 }
 
-// podsPerServer returns how many of the innermost replicas make one server. Only a StatefulSet, whose
-// pods know their index, counts pods where the others count servers.
+// podsPerServer returns how many of the innermost replicas make one server. That is 1 except in a StatefulSet, whose
+// pods know their index, so that several replicas can form one server.
 func (w *workload) podsPerServer() int {
 	_, pods := w.podLayout()
 	if w.replicaOwner.object.kind == "StatefulSet" &&
@@ -347,9 +346,7 @@ func (d *Deployment) assumptionNotes(w *workload, site *Site, pool servercmd.Poo
 
 	usedGPUs := w.command().GPUs()
 	requestedGPUs := site.GPUsPerPod * site.Pods
-	switch alone := w.serversPerReplica == 1 &&
-		len(w.leader().Pools) == 1 &&
-		w.command().Gaps() == nil; {
+	switch alone := w.serversPerReplica == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {
 	case requestedGPUs > usedGPUs && alone:
 		note("Each %s asks for %d GPUs and uses %d; the run counts only those.", serverNoun, requestedGPUs, usedGPUs)
 	case site.Pods > 1 && usedGPUs <= 8 && site.Refusal() == "":
@@ -359,7 +356,7 @@ func (d *Deployment) assumptionNotes(w *workload, site *Site, pool servercmd.Poo
 	return notes
 }
 
-// defaultedVariables names the variables of a compose file whose defaults decide a modelled flag or the count.
+// defaultedVariables names the variables of a compose file whose defaults decide a modelled flag or the replica count.
 func (w *workload) defaultedVariables() (names []string) {
 	t, err := w.command().Translate(nil)
 	if err != nil {
@@ -368,8 +365,7 @@ func (w *workload) defaultedVariables() (names []string) {
 
 	var decidingSpans []script.Span
 	for _, s := range t.Settings {
-		decidingSpans = append(decidingSpans,
-			w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
+		decidingSpans = append(decidingSpans, w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
 	}
 	for _, c := range w.replicaCounts {
 		decidingSpans = append(decidingSpans, c.word.Used())

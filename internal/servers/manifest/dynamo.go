@@ -8,7 +8,8 @@ import (
 )
 
 // dynamoComponent returns the type and the main container of a component of NVIDIA Dynamo's operator, in the schema
-// v1alpha1 or v1beta1. A component without a main container stands for it. Other mappings have no type.
+// v1alpha1 or v1beta1. If the component has no main container, main is the component itself. The type is "" if the
+// mapping is not a component.
 func (m *nestedMapping) dynamoComponent() (componentType string, main yamlNode) {
 	if alphaType := m.get("componentType").text(); alphaType != "" {
 		if main := m.get("extraPodSpec", "mainContainer"); main.isMapping() {
@@ -30,8 +31,8 @@ func (m *nestedMapping) dynamoComponent() (componentType string, main yamlNode) 
 	return m.get("type").text(), cmp.Or(main, m.yamlNode)
 }
 
-// runsImplicitly reports whether a mapping is the main container of a component of some type, and does not name the
-// program of that type.
+// runsImplicitly reports whether the mapping is the main container of a component of the given type, and does not name
+// the program, which the operator then supplies.
 func (m *nestedMapping) runsImplicitly(componentType string, program *regexp.Regexp) bool {
 	for ancestor := range m.selfAndAncestors {
 		if foundType, main := ancestor.dynamoComponent(); foundType != "" {
@@ -54,7 +55,7 @@ func isFrontend(mapping *nestedMapping) bool {
 var dynamoImage = regexp.MustCompile(
 	`(?:dynamo/[\w-]+|dynamo-(?:planner|frontend)|(?:vllm|sglang|tensorrtllm)-runtime):v?(\d+)\.(\d+)`)
 
-// dynamoVersion is a release of Dynamo. It is zero if that is unknown.
+// dynamoVersion is a release of Dynamo. The zero value is an unknown release.
 type dynamoVersion struct{ major, minor int }
 
 // dynamoVersion returns the release in the tag of the container's image.

@@ -18,34 +18,36 @@ import (
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
-// Target is what a pool shall become.
+// Target is the desired state of a pool.
 type Target struct {
 	Changes []servercmd.Change
 	Servers int
-	GPU     string // its name in the catalogue; "": whichever it has
+	GPU     string // its name in the catalogue; "" keeps the pool's GPU
 	// Simulated is the type of GPU that the servers were sized for, or nil.
 	Simulated *hardware.GPU
 	HostGiB   float64 // the host cache of each server
 	Needs     []deploy.LaunchRequirement
 }
 
-// Edit is the text of the files after some changes. Lines are those of the files as they were read.
+// Edit is the text of the files after some changes. Line numbers in Changes and ByHand refer to the original files.
 type Edit struct {
 	Text    []byte // nil if the changes cannot be made
-	Lines   int    // how many differ, without the comments on the manual steps
+	Lines   int    // number of changed lines, without the comments on the manual steps
 	Changes []string
-	ByHand  []string // what an edit of values cannot do
+	ByHand  []string // manual steps, for what editing values cannot do
 }
 
 // ErrNotEditable reports that an edit does not read back as the fleet that it should describe.
 var ErrNotEditable = errors.New(
 	"the changed text does not read back as that fleet, as happens if several servers share an anchor or a variable")
 
-// Edit changes the counts, GPUs and flags of the pools to their targets, and nothing else. The manual steps, its own
-// and those in byHand, head the text as comments. With [ErrNotEditable] it returns no text.
+// Edit changes the counts, GPUs and flags of the pools to their targets, and nothing else. The text begins with
+// comments that list the manual steps: those that Edit finds, and then byHand. With [ErrNotEditable], the result has no
+// text.
 func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 	var firstAttempt *Edit
-	// A value is replaced where it stands. If something else uses it too, its reference is replaced instead.
+	// The first attempt replaces each value where it is defined, which may be in an anchor or a variable. If something
+	// else uses the value too, that attempt fails, and the second replaces the reference instead.
 	for _, atUse := range []bool{false, true} {
 		e := &editor{
 			Deployment:       d,
@@ -62,7 +64,9 @@ func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 		firstAttempt = cmp.Or(firstAttempt, edit)
 		if text, ok := d.source.applySplices(e.splices); ok && e.isFeasible && e.readsBack(text) {
 			edit.Lines = differingLines(d.source.text, text)
-			edit.Text = d.source.renderOutput(text, append(e.describeManualSteps("the original's "), byHand...)) // the comments move the lines
+
+			// The added comments shift the lines, so the steps say that their line numbers are the original's.
+			edit.Text = d.source.renderOutput(text, append(e.describeManualSteps("the original's "), byHand...))
 			return edit, nil
 		}
 	}
@@ -79,7 +83,7 @@ type editor struct {
 	isFeasible   bool
 	totalGPUs    int // the GPUs of the targets
 
-	// What the result must read as.
+	// readsBack compares the edited text with these.
 	expectedCommands map[*servercmd.Command]*servercmd.Command
 	expectedPools    []poolSize
 }
@@ -87,7 +91,6 @@ type editor struct {
 // manualStep is a change that the user must make by hand, and the line that it concerns.
 type manualStep struct{ text, location string }
 
-// poolSize holds the numbers of a pool after the edit.
 type poolSize struct{ servers, gpusPerPod int }
 
 // changeNote is a sentence and the source offsets that it is about.
@@ -122,7 +125,7 @@ func (e *editor) addManualStep(offset int, format string, args ...any) {
 	}
 }
 
-// describeManualSteps formats the manual steps. linePrefix stands before a line that is named without its file.
+// describeManualSteps formats the manual steps. If there is only one file, linePrefix precedes each "line N".
 func (e *editor) describeManualSteps(linePrefix string) (texts []string) {
 	if len(e.source.files) > 1 {
 		linePrefix = ""
@@ -144,12 +147,8 @@ func (e *editor) replaceValue(description string, w script.Word, value string, f
 
 func (e *editor) setCount(c countField, n int) {
 	if c.value != n {
-		e.replaceValue(
-			fmt.Sprintf("%s %s → %d", displayName(c.key), c.displayValue(), n),
-			c.word,
-			strconv.Itoa(n),
-			int(c.word.Home.From),
-		)
+		e.replaceValue(fmt.Sprintf("%s %s → %d", displayName(c.key), c.displayValue(), n),
+			c.word, strconv.Itoa(n), int(c.word.Home.From))
 	}
 }
 
@@ -200,14 +199,12 @@ func (e *editor) editPool(i int, target Target) {
 				pluralServers(target.Servers, pool.Role))
 			if target.Servers == 1 && r.NeedsTwoServers(pool.Role) {
 				e.addManualStep(int(r.Start().Used().From),
-					"give the router another policy, since it refuses %s for one server",
-					fleetcmd.LoadPolicy)
+					"give the router another policy, since it refuses %s for one server", fleetcmd.LoadPolicy)
 			}
 		}
 		if flag := r.RanksFlag(after.Ranks()); flag != "" {
 			e.addManualStep(int(r.Start().Used().From),
-				"give the router %s, so that it chooses among the data-parallel ranks",
-				flag)
+				"give the router %s, so that it chooses among the data-parallel ranks", flag)
 		}
 	}
 
@@ -217,8 +214,8 @@ func (e *editor) editPool(i int, target Target) {
 	}
 }
 
-// applicableChanges returns the changes of a target that an edit can make, with the flags that they need. The others
-// become manual steps at an offset.
+// applicableChanges returns the changes of a target that an edit can make, with the flags that they need. It records
+// the other changes as manual steps for the line at offset.
 func (e *editor) applicableChanges(t Target, c *servercmd.Command, offset int) (changes []servercmd.Change) {
 	for _, change := range t.Changes {
 		switch instead, displaces := c.Displaces(change); {
@@ -262,11 +259,7 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 				e.recordChange(command.Describe(change), member.offset())
 				e.isFeasible = false
 			default:
-				e.recordChange(
-					command.Describe(change),
-					int(a.Words[0].Home.From),
-					e.source.removals(a.Words)...,
-				)
+				e.recordChange(command.Describe(change), int(a.Words[0].Home.From), e.source.removals(a.Words)...)
 				removed = append(removed, a.Name)
 			}
 		}
@@ -282,18 +275,15 @@ func (e *editor) editCommand(member workloadMember, command *servercmd.Command, 
 			e.isFeasible = false
 			continue
 		}
-		e.recordChange(
-			command.Describe(change),
-			int(neighbour.Home.From),
-			e.source.insertion(change.Word(), neighbour, behind),
-		)
+		e.recordChange(command.Describe(change), int(neighbour.Home.From),
+			e.source.insertion(change.Word(), neighbour, behind))
 	}
 }
 
 func lacksPosition(w script.Word) bool { return w.Home.To == 0 }
 
-// insertionPoint returns the word before or behind which a command gets new flags: its first flag that
-// stays, or else its last word. If the branches of a script share a flag, it serves them all.
+// insertionPoint returns the word next to which a command gets new flags: before its first flag that stays, or else
+// behind its last word. It prefers a flag that all branches of the script share, so that one insertion serves them all.
 func insertionPoint(
 	c *servercmd.Command, branches []*servercmd.Command, removed []string,
 ) (neighbour script.Word, behind bool) {
@@ -321,13 +311,13 @@ func insertionPoint(
 	return c.Start(), true
 }
 
-// setServerCount sets the number of a pool's servers, and returns the number that the result has.
+// setServerCount changes the number of a pool's servers to want, or adds a manual step if it cannot. It returns the
+// number of servers in the edited text.
 func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int {
 	first := site.workloads[0]
 	offset := first.replicaOwner.offset()
 
-	// Only the innermost count is edited. Each unit of it stands for the servers of one replica, times the outer
-	// counts.
+	// Only the innermost count is edited. Raising it by 1 adds the servers of one replica, times the outer counts.
 	serversPerUnit := first.serversPerReplica
 	for i, c := range first.replicaCounts {
 		if i == 0 {
@@ -344,7 +334,7 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 		e.addManualStep(int(site.Autoscaler.At.Used().From),
 			"Dynamo's Planner is left as it is: to have %s ready at the peak, set its %s to %d, within its max_gpu_budget",
 			pluralServers(want, pool.Role), minimumKey, want)
-	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet more expensive
+	case site.Autoscaler.Varies(): // a minimum of that size could make an adequate fleet more expensive
 		e.addManualStep(offset, "let the autoscaler have %s ready at the peak", pluralServers(want, pool.Role))
 	case site.Autoscaled && want == pool.Servers:
 	case site.Autoscaled:
@@ -365,23 +355,18 @@ func (e *editor) setServerCount(pool *servercmd.Pool, site *Site, want int) int 
 	return pool.Servers
 }
 
-// setGPUCount gives each server want GPUs, and returns the GPUs of each pod in the result.
+// setGPUCount changes the GPUs of each server to want, or adds a manual step if it cannot. It returns the GPUs per pod
+// in the edited text.
 func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want int) int {
 	first := site.workloads[0]
 	leader := first.leader()
-	changed := want != pool.Command().GPUs() ||
-		pool.Command().Gaps() != nil ||
-		site.Refusal() != ""
+	changed := want != pool.Command().GPUs() || pool.Command().Gaps() != nil || site.Refusal() != ""
 	if !changed { // even if the pod has more GPUs than it uses
 		return site.GPUsPerPod
 	}
 
 	if pin, ok := leader.findDevicePin(); ok {
-		e.addManualStep(
-			cmp.Or(int(pin.From), leader.offset()),
-			"list %s for each server",
-			human.Plural(want, "device"),
-		)
+		e.addManualStep(cmp.Or(int(pin.From), leader.offset()), "list %s for each server", human.Plural(want, "device"))
 	}
 
 	// The count can be edited only if the files state it, the pod runs a single server, and the present pods can hold
@@ -409,8 +394,8 @@ func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU
 	return perPod
 }
 
-// gpuCounts returns the GPU counts of the workload's containers, and of workers that only lend it their GPUs, as under
-// Ray.
+// gpuCounts returns the GPU counts of the workload's containers. It includes worker pods that run no server command and
+// only contribute GPUs, as under Ray.
 func (w *workload) gpuCounts(site *Site) (counts []countField) {
 	for _, m := range w.members {
 		counts = append(counts, m.gpuCounts()...)
@@ -435,9 +420,7 @@ func (e *editor) readsBack(text string) bool {
 		unquotedStrings: map[script.Span]bool{},
 	}
 	reread, err := readDeployment(s, e.workloadName)
-	if err != nil ||
-		len(reread.Pools) != len(e.Pools) ||
-		len(reread.containers) != len(e.containers) {
+	if err != nil || len(reread.Pools) != len(e.Pools) || len(reread.containers) != len(e.containers) {
 		return false
 	}
 
@@ -463,7 +446,7 @@ func (e *editor) readsBack(text string) bool {
 	return true
 }
 
-// countsSignature describes the counts of a container's replicas and GPUs.
+// countsSignature returns the container's replica and GPU counts as a string for comparison.
 func (c *container) countsSignature() string {
 	counts, _ := c.replicaCounts()
 	var values []int
@@ -495,8 +478,8 @@ func differingLines(before, after string) int {
 
 const manualStepPrefix = "# reprise: by hand, "
 
-// renderOutput heads a text with the manual steps, in place of those of an earlier edit, and restores its
-// line ends and its byte order mark.
+// renderOutput puts the manual steps at the top of a text, replacing the steps of an earlier edit, and restores the
+// original line ends and byte order mark.
 func (s *sourceText) renderOutput(text string, byHand []string) []byte {
 	for strings.HasPrefix(text, manualStepPrefix) {
 		_, text, _ = strings.Cut(text, "\n")

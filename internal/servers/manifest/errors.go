@@ -8,7 +8,7 @@ import (
 
 const keepOneFleet = "Keep only the objects of one fleet's servers and their router."
 
-// These errors get a file and a line. They quote nothing of that file, because it may hold secrets.
+// These errors are reported with a file and a line. They quote nothing from the file, because it may hold secrets.
 var (
 	errYAMLSyntax = usererr.New("the file is not valid YAML from about this line").
 			Remedy("Check the indentation, and replace tabs with spaces.")

@@ -9,21 +9,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
-// These match "KEY=VALUE" in lower case, where that gives a pod less than a GPU. The names are those of
-// NVIDIA's and AMD's device plugins, HAMi, Volcano, Koordinator, KAI and the clouds of Alibaba, Tencent, Google and Amazon.
+// fractionResource and fractionLabel match a "KEY=VALUE" in lower case that gives a pod less than a GPU. The names come
+// from NVIDIA's and AMD's device plugins, HAMi, Volcano, Koordinator, KAI and the clouds of Alibaba, Tencent, Google
+// and Amazon.
 var (
 	fractionResource = regexp.MustCompile(`^nvidia\.com/(mig-|.*\.shared=)|^amd\.com/[cdqt]px|/.*(gpu[-.]?(mem|core)|vgpu|vcuda|qgpu)|(^|/)gpu=(0?\.\d|\d{1,3}m$)`)
 	fractionLabel    = regexp.MustCompile(
 		`gpu\.product=.*-(mig-.*|shared)$|gke-(gpu-partition-size|gpu-sharing-strategy|max-shared-clients-per-gpu)=|` +
 			`mig\.config=all-(\d|balanced)|gpu\.sharing-strategy=(mps|time)|gpu\.replicas=([2-9]|\d\d)|instance-(type|family)=gr?6f\b|^gpu-(fraction|memory)=`)
-	// fullGPUResource matches the resources among those that ask for all of a GPU.
+	// fullGPUResource matches the exceptions to fractionResource, which ask for whole GPUs.
 	fullGPUResource = regexp.MustCompile(`(percentage|ratio|cores?)=[1-9]00$`)
 	// migDevice matches a MIG instance in a list of devices, by its UUID or as GPU:INSTANCE.
 	migDevice = regexp.MustCompile(`(^|,)(MIG-|\d+:\d)`)
 )
 
-// gpuFractionCause says how the files give a container's servers less than a GPU each, or returns "". containers
-// holds all containers.
+// gpuFractionCause names the setting that gives the container's servers less than a GPU each, or returns "".
 func (c *container) gpuFractionCause(allContainers []*container) string {
 	for mapping := range c.selfAndAncestors {
 		for _, section := range []string{"limits", "requests"} {
@@ -68,7 +68,7 @@ func (c *container) annotations() (entries []mappingEntry) {
 	return entries
 }
 
-// deviceIDs returns the ids of the GPUs to which a command of the container is tied, or nil.
+// deviceIDs returns the ids of the GPUs to which a command of the container is pinned, or nil.
 func (c *container) deviceIDs(command *servercmd.Command) (ids []string) {
 	for _, device := range c.get("deploy", "resources", "reservations", "devices").items() {
 		for _, id := range device.get("device_ids").items() {
@@ -107,9 +107,7 @@ func (c *container) sharesDevices(allContainers []*container) bool {
 	for _, other := range allContainers {
 		// Services with profiles, or in other files, may be alternatives.
 		runTogether := other == c ||
-			(other.object.doc == c.object.doc &&
-				!other.get("profiles").exists() &&
-				!c.get("profiles").exists())
+			(other.object.doc == c.object.doc && !other.get("profiles").exists() && !c.get("profiles").exists())
 		if len(other.Pools) != 1 || !runTogether {
 			continue
 		}

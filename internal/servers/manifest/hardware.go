@@ -14,7 +14,7 @@ import (
 type countField struct {
 	key   string
 	word  script.Word
-	value int // -1 if it is no number
+	value int // -1 if the word is not a valid count
 }
 
 func (e *envExpander) parseCount(key string, n yamlNode) countField {
@@ -51,7 +51,7 @@ func (e *envExpander) gpuCounts(mapping *nestedMapping) (counts []countField) {
 	return counts
 }
 
-// gpuCounts returns the counts of the container's GPUs. Custom resources may give them further out.
+// gpuCounts returns the container's GPU counts. A custom resource may give them in an enclosing mapping.
 func (c *container) gpuCounts() []countField {
 	for mapping := range c.selfAndAncestors {
 		if counts := c.env.gpuCounts(mapping); counts != nil {
@@ -61,7 +61,7 @@ func (c *container) gpuCounts() []countField {
 	return nil
 }
 
-// findDevicePin returns where the container is tied to single devices.
+// findDevicePin returns where the files pin the container to specific devices.
 func (c *container) findDevicePin() (pin script.Span, ok bool) {
 	for _, device := range c.get("deploy", "resources", "reservations", "devices").items() {
 		if ids := device.get("device_ids"); ids.exists() {
@@ -106,7 +106,7 @@ var awsFamilies = map[string]string{
 	"g5": "a10g", "g6": "l4", "gr6": "l4", "g6e": "l40s", "g7e": "rtx-pro-6000",
 }
 
-// selectionOf reads one label of a node.
+// selectionOf reads what one node label says about the GPU.
 func selectionOf(key string, value yamlNode) gpuSelection {
 	name := strings.ReplaceAll(strings.ToLower(value.text()), "_", "-")
 	selection := gpuSelection{labelValue: value}
@@ -118,9 +118,9 @@ func selectionOf(key string, value yamlNode) gpuSelection {
 		return selection
 	case !productLabel.MatchString(key):
 		return gpuSelection{}
-	case name == "nvidia-tesla-a100": // GKE's name for the one with 40 GB
+	case name == "nvidia-tesla-a100": // GKE's name for the A100 with 40 GB
 		name = "a100-40gb"
-	case strings.HasSuffix(name, "v100"): // it has 16 or 32 GB
+	case strings.HasSuffix(name, "v100"): // ambiguous, because a V100 has 16 or 32 GB
 		return selection
 	}
 
@@ -150,12 +150,8 @@ func (c *container) nodeLabels() (labels []mappingEntry) {
 		labels = append(labels, mappingEntry{key, value})
 	}
 
-	terms := c.getNearest(
-		"affinity",
-		"nodeAffinity",
-		"requiredDuringSchedulingIgnoredDuringExecution",
-		"nodeSelectorTerms",
-	).items()
+	terms := c.getNearest("affinity", "nodeAffinity",
+		"requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms").items()
 
 	// The terms are alternatives, so with several of them no label is certain.
 	if len(terms) != 1 {
@@ -169,8 +165,8 @@ func (c *container) nodeLabels() (labels []mappingEntry) {
 	return labels
 }
 
-// Holds reports whether the pods of one server can hold the given number of GPUs of a type. A pod is on one node,
-// which has the usual number of GPUs, or those that the pod has today.
+// Holds reports whether the pods of one server can hold the given number of GPUs in equal parts. A pod runs on one
+// node, so its limit is the usual node size for that GPU, or the pod's present GPU count if that is larger.
 func (s *Site) Holds(gpu *hardware.GPU, gpus int) bool {
 	return gpus%s.Pods == 0 && gpus/s.Pods <= max(deploy.NodeGPUs(gpu), s.GPUsPerPod)
 }

@@ -41,7 +41,7 @@ func (n yamlNode) text() string {
 // offset returns where the value is written.
 func (n yamlNode) offset() int { return n.doc.offset(n.raw.Line, n.raw.Column) }
 
-// items returns the items of a list.
+// items returns nil unless the node is a list.
 func (n yamlNode) items() (items []yamlNode) {
 	if n.raw != nil && n.raw.Kind == yaml.SequenceNode {
 		for _, item := range n.raw.Content {
@@ -51,7 +51,8 @@ func (n yamlNode) items() (items []yamlNode) {
 	return items
 }
 
-// eachByPrecedence yields the entries of a mapping by falling precedence: its own from the last, then those of "<<".
+// eachByPrecedence yields the entries of a mapping, highest precedence first: its own entries from last to first, then
+// the entries merged in with "<<". It returns false if yield has stopped the iteration.
 func (n yamlNode) eachByPrecedence(yield func(string, yamlNode) bool) bool {
 	if !n.isMapping() {
 		return true
@@ -90,13 +91,12 @@ func (n yamlNode) entries() iter.Seq2[string, yamlNode] {
 	}
 }
 
-// mappingEntry is a key of a mapping with its value.
 type mappingEntry struct {
 	key   string
 	value yamlNode
 }
 
-// get follows keys through mappings, and marks the value as visited.
+// get follows a path of keys through mappings. It records a scalar result in [sourceText.visitedScalars].
 func (n yamlNode) get(path ...string) yamlNode {
 	for _, want := range path {
 		var match yamlNode
@@ -137,7 +137,8 @@ func newSpan(from, to int) script.Span {
 	return script.Span{From: int32(from), To: int32(to)}
 }
 
-// word returns the value of a scalar with the position of each byte. Its home is the scalar or its alias.
+// word returns the value of a scalar with the position of each byte. The word's Home is the span of the scalar, or of
+// the alias that led to it.
 func (n yamlNode) word() script.Word {
 	if !n.isScalar() {
 		return script.Word{}
@@ -175,8 +176,9 @@ func (s *sourceText) chargeExpansion(bytes int) bool {
 
 func isSpace(b byte) bool { return b == ' ' || b == '\t' || b == '\n' || b == '\r' }
 
-// alignScalar finds the bytes of a scalar's value in its text, which begins at an offset, and returns the
-// scalar's end. Every style keeps the order of the characters, and changes only escapes and white space.
+// alignScalar returns the span in text of each byte of a scalar's value, and the scalar's end. The scalar begins at
+// offset. One scan is enough, because every YAML style keeps the order of the characters, and changes only escapes and
+// white space.
 func alignScalar(text string, offset int, value string, style yaml.Style) (spans []script.Span, end int) {
 	isDoubleQuoted, isSingleQuoted := style&yaml.DoubleQuotedStyle != 0, style&yaml.SingleQuotedStyle != 0
 
@@ -203,9 +205,7 @@ func alignScalar(text string, offset int, value string, style yaml.Style) (spans
 		case isSpace(next) && !isSpace(text[offset]) && !(isDoubleQuoted && escapesSpace(text[offset:])):
 			// The value has white space for which the text has no byte left.
 			textBytes = 0
-		case isSpace(text[offset]) &&
-			text[offset] != next &&
-			!(isSpace(next) && text[offset] == '\n'):
+		case isSpace(text[offset]) && text[offset] != next && !(isSpace(next) && text[offset] == '\n'):
 			// The text has white space that the value lacks, such as indentation.
 			offset++
 			continue

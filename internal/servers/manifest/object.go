@@ -33,7 +33,7 @@ type objectSet struct {
 
 const composeKind = "compose service"
 
-// readObjects parses the files.
+// readObjects parses the files. A file without any object is an error.
 func readObjects(s *sourceText) (*objectSet, error) {
 	set := &objectSet{byID: map[objectID]*manifestObject{}, configMaps: map[string][]*manifestObject{}}
 	for _, f := range s.files {
@@ -55,7 +55,7 @@ func readObjects(s *sourceText) (*objectSet, error) {
 	return set, nil
 }
 
-// addDocument adds the objects of a document.
+// addDocument adds a Kubernetes object, the items of a List, or the services of a compose file.
 func (s *objectSet) addDocument(root yamlNode) error {
 	kind := root.get("kind").text()
 	switch {
@@ -97,7 +97,7 @@ func (s *objectSet) insert(o *manifestObject) {
 	}
 }
 
-// configMap returns the data of a ConfigMap that the object can refer to.
+// configMap returns the data of a ConfigMap that the object can refer to, and records the ConfigMap as a dependency.
 func (o *manifestObject) configMap(name string) yamlNode {
 	for _, other := range o.allObjects.configMaps[name] {
 		if o.mayShareNamespace(other) {
@@ -110,13 +110,13 @@ func (o *manifestObject) configMap(name string) yamlNode {
 	return yamlNode{}
 }
 
-// mayShareNamespace reports whether two objects may be in one namespace. An object without a namespace goes into
-// that of the kubectl context, which may be any.
+// mayShareNamespace reports whether two objects may be in one namespace. An object without a namespace goes into the
+// namespace of the kubectl context, which is unknown.
 func (o *manifestObject) mayShareNamespace(other *manifestObject) bool {
 	return other.namespace == o.namespace || other.namespace == "" || o.namespace == ""
 }
 
-// ownerRef returns the first of the object's ownerReferences, and whether the files hold it.
+// ownerRef returns the kind of the object's first owner in ownerReferences, and whether the files hold that owner.
 func (o *manifestObject) ownerRef() (kind string, isInFiles bool) {
 	for _, ref := range o.get("metadata", "ownerReferences").items() {
 		kind = ref.get("kind").text()
@@ -125,7 +125,8 @@ func (o *manifestObject) ownerRef() (kind string, isInFiles bool) {
 	return "", false
 }
 
-// checkSingleDefinition rejects an object that other files complete or change, or that refers to such a one.
+// checkSingleDefinition returns an error if the object or one of its dependencies is defined more than once, or if it
+// is a compose service that extends another.
 func (o *manifestObject) checkSingleDefinition() error {
 	for _, dependency := range o.dependencies {
 		namesakes := lists.Filter(o.allObjects.objects, func(candidate *manifestObject) bool {
@@ -154,7 +155,7 @@ func (o *manifestObject) checkSingleDefinition() error {
 // chartKinds are objects that hold a chart's values or patches, and no final command.
 var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "ApplicationSet", "Kustomization"}
 
-// noServerError says why the files hold no server, and how to get some that do.
+// noServerError says why the files hold no server, and which files to give instead.
 func (s *objectSet) noServerError() error {
 	startsTRTLLM := func(mapping *nestedMapping) bool {
 		return slices.ContainsFunc(commandKeys, func(key string) bool {
@@ -168,9 +169,7 @@ func (s *objectSet) noServerError() error {
 	first := s.objects[0]
 	err := usererr.New("no command starts vLLM or SGLang with a model").At(first.doc.fileLine(first.offset()))
 	switch {
-	case slices.ContainsFunc(s.objects, func(o *manifestObject) bool {
-		return slices.Contains(chartKinds, o.kind)
-	}):
+	case slices.ContainsFunc(s.objects, func(o *manifestObject) bool { return slices.Contains(chartKinds, o.kind) }):
 		return err.Remedy(`Give the output of "helm template" or "kustomize build".`)
 	case first.isCompose:
 		return err.Remedy(
@@ -183,18 +182,18 @@ func (s *objectSet) noServerError() error {
 // nestedMapping is a YAML mapping with the path to it from the root of its object.
 type nestedMapping struct {
 	yamlNode
-	key    string // under which it, or its list, stands
+	key    string // the parent's key for this mapping, or for the list that holds it
 	parent *nestedMapping
 	object *manifestObject
 }
 
-// selfAndAncestors yields the mapping and those around it, from the innermost.
+// selfAndAncestors yields the mapping and the enclosing mappings, innermost first.
 func (m *nestedMapping) selfAndAncestors(yield func(*nestedMapping) bool) {
 	for ; m != nil && yield(m); m = m.parent {
 	}
 }
 
-// getNearest returns the innermost value of a path in the mapping or around it.
+// getNearest looks a path up in the mapping and then in its ancestors, and returns the first value that exists.
 func (m *nestedMapping) getNearest(path ...string) yamlNode {
 	for ancestor := range m.selfAndAncestors {
 		if n := ancestor.get(path...); n.exists() {
@@ -204,7 +203,8 @@ func (m *nestedMapping) getNearest(path ...string) yamlNode {
 	return yamlNode{}
 }
 
-// enclosingNames lists what the mapping and those around it are called, from the innermost.
+// enclosingNames lists the names of the mapping and its ancestors, innermost first. A mapping without a "name" goes by
+// its key.
 func (m *nestedMapping) enclosingNames() (names []string) {
 	for ancestor := range m.selfAndAncestors {
 		switch name := ancestor.get("name").text(); {
@@ -220,7 +220,7 @@ func (m *nestedMapping) enclosingNames() (names []string) {
 // ignoredKey matches the keys whose commands are not a container's own.
 var ignoredKey = regexp.MustCompile(`^(metadata|status|lifecycle|healthcheck|\w*Probe|x-.*)$`)
 
-// walk visits the mapping and those nested in it.
+// walk visits the mapping and the mappings nested in it, except under an [ignoredKey] or within a compose service.
 func (m *nestedMapping) walk(visit func(*nestedMapping)) {
 	visit(m)
 	if m.object.isCompose {
@@ -239,7 +239,7 @@ func (m *nestedMapping) walk(visit func(*nestedMapping)) {
 	}
 }
 
-// displayName returns a name from the files for a message.
+// displayName makes a name from the files safe for a message: an unusual name is truncated and quoted.
 func displayName(name string) string {
 	if !plainName.MatchString(name) {
 		return fmt.Sprintf("%.63q", name)

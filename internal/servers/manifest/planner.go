@@ -21,7 +21,7 @@ func startsPlanner(mapping *nestedMapping) bool {
 	return slices.ContainsFunc(commandKeys, namesPlanner) || mapping.runsImplicitly("planner", PlannerProgram)
 }
 
-// planners returns the containers that run a Planner.
+// planners returns the containers that run a Planner, except those with 0 replicas.
 func (s *objectSet) planners() (planners []*container) {
 	for _, mapping := range s.findMappings(startsPlanner) {
 		c := &container{nestedMapping: mapping, env: newExpander(mapping)}
@@ -33,8 +33,8 @@ func (s *objectSet) planners() (planners []*container) {
 	return planners
 }
 
-// findPlanner makes the Planner of the chosen servers the autoscaler of all their pools. It is in their object, or
-// else in one without servers.
+// findPlanner makes the Planner of the chosen servers the autoscaler of all their pools. It looks for the Planner in
+// the servers' own objects, and for Dynamo's workers also in objects without servers.
 func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 	sharesObject := func(planner *container, containers []*container) bool {
 		return slices.ContainsFunc(containers, func(c *container) bool { return c.object == planner.object })
@@ -85,8 +85,9 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 	}
 }
 
-// notePassivePlanner reports whether a Planner only logs its decisions, and names the key that asks for that. After
-// Dynamo 1.1, advisory took the place of no_operation.
+// notePassivePlanner lists a Planner that only logs its decisions in [Deployment.Unread], and returns true for it.
+// After Dynamo 1.1, the key advisory replaced no_operation, so a later Planner with no_operation is active and gets a
+// note.
 func (d *Deployment) notePassivePlanner(config gjson.Result, version dynamoVersion) (isPassive bool) {
 	switch {
 	case config.Get("advisory").Bool():
@@ -105,7 +106,7 @@ func (d *Deployment) notePassivePlanner(config gjson.Result, version dynamoVersi
 	return true
 }
 
-// plannerObstacle says why no keys can describe a Planner for the servers of a site, or returns nil.
+// plannerObstacle says why a Planner cannot be simulated for the site's servers, or returns nil.
 func (s *Site) plannerObstacle() error {
 	switch w := s.workloads[0]; {
 	case s.Autoscaled:

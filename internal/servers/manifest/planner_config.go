@@ -16,7 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
-// Dynamo's default limits. A deployment states them, because the run's SLO would take their place otherwise.
+// The default latency targets of Dynamo's Planner. A deployment's settings state them explicitly, because the simulated
+// Planner would otherwise use the run's SLO.
 const (
 	PlannerTTFTMs = 500
 	PlannerITLMs  = 50
@@ -29,7 +30,8 @@ var defaultOnlySettings = strings.Fields(`min_gpu_budget=-1 enable_power_awarene
 	load_predictor_warmup_trace=null load_predictor_log1p=false kalman_q_level=1 kalman_q_trend=0.1 kalman_r=10 kalman_min_points=5
 	max_num_fpm_samples=64 fpm_sample_bucket_size=16 load_min_observations=5`)
 
-// plannerConfig returns the JSON, or the file of JSON or YAML, that a Planner gets with --config.
+// plannerConfig returns a Planner's configuration. Its --config is either inline JSON, or the path of a JSON or YAML
+// file.
 func (c *container) plannerConfig() (config gjson.Result, err error) {
 	words, _ := c.commandWords()
 	calls, _ := script.Run(words, c.env.Environment) // a command that cannot be read has no flags
@@ -83,9 +85,9 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 	return gjson.ParseBytes(text), nil
 }
 
-// translatePlanner finds the keys of cluster.scaling for a Planner's configuration, or says what they cannot express. It
-// rejects no value of a key, since an argument may replace it. Generated configurations list every key, so it leaves
-// out the defaults.
+// translatePlanner sets a.Settings to the keys of cluster.scaling for a Planner's configuration, or returns an error if
+// the keys cannot express it. An invalid value only sets NeedsOverrides, since the user's arguments may replace it.
+// Keys with default values are left out, because generated configurations list every key.
 func (a *Autoscaler) translatePlanner(config gjson.Result, numPools int) error {
 	for _, fixed := range defaultOnlySettings {
 		key, value, _ := strings.Cut(fixed, "=")

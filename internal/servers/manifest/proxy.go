@@ -12,7 +12,7 @@ import (
 
 var (
 	proxyName = regexp.MustCompile(`nginx|openresty|haproxy|traefik|envoy|caddy|kong|litellm`)
-	// randomProxies pick a server at random by default, and the others take turns.
+	// randomProxies pick a server at random by default. The other proxies use round robin.
 	randomProxies = []string{"caddy", "litellm"}
 	// proxyPolicies match the lines of a proxy's configuration that choose a policy. The first match wins.
 	proxyPolicies = []struct {
@@ -31,10 +31,7 @@ var (
 // inlineConfigs returns the files that a compose service gets from the compose file's own text.
 func (o *manifestObject) inlineConfigs() (files []yamlNode) {
 	for _, config := range o.get("configs").items() {
-		files = append(files, o.composeConfigs.get(
-			cmp.Or(config.text(), config.get("source").text()),
-			"content",
-		))
+		files = append(files, o.composeConfigs.get(cmp.Or(config.text(), config.get("source").text()), "content"))
 	}
 	return files
 }
@@ -44,8 +41,9 @@ func (o *manifestObject) proxyProgram() string {
 	return proxyName.FindString(cmp.Or(o.get("image").text(), o.name))
 }
 
-// isProxyFor reports whether a compose service is a proxy before all of some servers. The first part of the
-// service that names any of them must name all. One that names none has them in a mounted file or in labels.
+// isProxyFor reports whether a compose service is a proxy in front of all the given servers. It searches the inline
+// configs and then the service itself, and the first that names any server must name them all. A proxy that names no
+// server is assumed to get them from a mounted file or from labels.
 func (o *manifestObject) isProxyFor(servers []*workload) bool {
 	if !o.isCompose || o.proxyProgram() == "" {
 		return false
@@ -71,8 +69,7 @@ func (o *manifestObject) isProxyFor(servers []*workload) bool {
 func (d *Deployment) findProxy(site *Site) bool {
 	first := site.workloads[0]
 	cannotShareProxy := func(w *workload) bool {
-		return !w.leader().object.isCompose ||
-			w.command().ServedName() != first.command().ServedName()
+		return !w.leader().object.isCompose || w.command().ServedName() != first.command().ServedName()
 	}
 	proxies := lists.Filter(first.leader().object.allObjects.objects, func(o *manifestObject) bool {
 		return o.isProxyFor(site.workloads)
@@ -91,7 +88,7 @@ func (d *Deployment) findProxy(site *Site) bool {
 	return true
 }
 
-// proxyPolicy returns the router that stands for a proxy, and whether the files state its policy.
+// proxyPolicy returns the cluster.router.mode that models a proxy, and whether the files state the proxy's policy.
 func (o *manifestObject) proxyPolicy() (mode string, isExplicit bool) {
 	for _, policy := range proxyPolicies {
 		if slices.ContainsFunc(append(o.inlineConfigs(), o.get("command")), func(n yamlNode) bool {

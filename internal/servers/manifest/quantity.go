@@ -49,7 +49,8 @@ func (n yamlNode) quantity() float64 {
 	return 0
 }
 
-// sizeInBytes returns a size in the container's file. It is +Inf if there is none, or if it is no number.
+// sizeInBytes parses a size in the units of compose or Kubernetes, whichever defines the container. It returns +Inf if
+// the size is missing or not a number.
 func (c *container) sizeInBytes(n yamlNode) float64 {
 	if size, ok := parseQuantity(c.env.expand(n).Text(), c.object.isCompose); ok {
 		return size

@@ -17,8 +17,10 @@ const gib = 1 << 30
 
 // memoryLimit returns the container's limit of memory, or else its request. Both may be missing.
 func (c *container) memoryLimit() yamlNode {
-	return cmp.Or(c.getNearest("resources", "limits", "memory"),
-		c.get("deploy", "resources", "limits", "memory"), c.get("mem_limit"),
+	return cmp.Or(
+		c.getNearest("resources", "limits", "memory"),
+		c.get("deploy", "resources", "limits", "memory"),
+		c.get("mem_limit"),
 		c.getNearest("resources", "requests", "memory"))
 }
 
@@ -58,9 +60,9 @@ func (c *container) isStandalone() bool {
 		slices.Contains([]string{"Deployment", "ReplicaSet", "DaemonSet", "Pod"}, c.object.kind)
 }
 
-// addHostCacheSteps adds the steps that let each pod hold its part of a host cache of cacheGiB. vLLM's
-// OffloadingConnector keeps it in /dev/shm, and stops if that is too small (check_shm_free_space). The connectors
-// that are sized for each GPU do not.
+// addHostCacheSteps adds a manual step if the container is too small for cacheGiB, the pod's part of the host cache.
+// vLLM's OffloadingConnector keeps the cache in /dev/shm, and stops if /dev/shm is too small (check_shm_free_space).
+// The connectors that are sized per GPU do not use /dev/shm.
 func (e *editor) addHostCacheSteps(c *container, server *servercmd.Command, cacheGiB float64) {
 	const serverGiB = 8 // a low estimate of the server's own processes
 	cacheGiB = math.Ceil(cacheGiB)
@@ -92,7 +94,8 @@ func (e *editor) addHostCacheSteps(c *container, server *servercmd.Command, cach
 // rayGPUs matches the option of "ray start", or the parameter of KubeRay, that states the GPUs of a pod.
 var rayGPUs = regexp.MustCompile(`num-gpus\b`)
 
-// addResourceSteps adds the steps that give a changed server what its flags need besides the pod's GPUs.
+// addResourceSteps adds manual steps for what a changed server needs besides GPUs: variables, memory, /dev/shm and
+// Ray's GPU count.
 func (e *editor) addResourceSteps(site *Site, target Target, before, after *servercmd.Command) {
 	first := site.workloads[0]
 	leader := first.leader()
@@ -109,10 +112,8 @@ func (e *editor) addResourceSteps(site *Site, target Target, before, after *serv
 	}
 
 	// The workers of vLLM talk through a ring of 160 MiB (ShmRingBuffer), and NCCL uses /dev/shm too.
-	if size, location := leader.sharedMemory(); grows &&
-		before.GPUs() == 1 &&
-		size <= defaultSharedMemory &&
-		leader.isStandalone() {
+	if size, location := leader.sharedMemory(); grows && before.GPUs() == 1 &&
+		size <= defaultSharedMemory && leader.isStandalone() {
 		e.addManualStep(location.offset(),
 			"give the container 1 GiB or more of /dev/shm, which a server on several GPUs needs")
 	}
@@ -125,7 +126,7 @@ func (e *editor) addResourceSteps(site *Site, target Target, before, after *serv
 	}
 }
 
-// addQuotaSteps adds a step for each ResourceQuota of the servers' namespace that has fewer GPUs than they need.
+// addQuotaSteps adds a manual step for each ResourceQuota in the servers' namespace that allows too few GPUs.
 func (e *editor) addQuotaSteps() {
 	serverObject := e.Sites[0].workloads[0].leader().object
 	for _, o := range serverObject.allObjects.objects {

@@ -23,7 +23,7 @@ import (
 const (
 	// MaxSize limits the text of all files together, in bytes.
 	MaxSize = 4 << 20
-	// maxExpansion limits what their anchors expand to, and what their variables do.
+	// maxExpansion limits the bytes that anchors expand to, and separately the bytes that variables expand to.
 	maxExpansion = 8 << 20
 
 	byteOrderMark = "\ufeff"
@@ -32,7 +32,7 @@ const (
 // File is the text of a manifest or a compose file.
 type File struct {
 	Name string
-	Text []byte // UTF-8 with LF or CRLF, and with the byte order mark if it was stored so
+	Text []byte // UTF-8 with LF or CRLF, including any byte order mark
 }
 
 // Open reads a file, or standard input for "-".
@@ -77,8 +77,8 @@ type sourceText struct {
 	usesCRLF bool // the first file ends its lines with CRLF
 	hasBOM   bool // the first file begins with a byte order mark
 
-	// unquotedStrings holds the scalars that are strings without quotes, and would cease to be if a number replaced
-	// them.
+	// unquotedStrings marks the strings that are written without quotes. A number or a boolean that replaces one needs
+	// quotes to stay a string.
 	unquotedStrings map[script.Span]bool
 	// visitedScalars holds the values that have been looked up by their keys.
 	visitedScalars map[*yaml.Node]bool
@@ -132,8 +132,7 @@ func (s *sourceText) locate(offset int) (file string, line int) {
 			f = next
 		}
 	}
-	return f.name, 1 +
-		strings.Count(s.text[f.from:max(f.from, min(offset, f.to))], "\n")
+	return f.name, 1 + strings.Count(s.text[f.from:max(f.from, min(offset, f.to))], "\n")
 }
 
 // fileLine returns "FILE:LINE".
@@ -151,8 +150,8 @@ func (s *sourceText) errorAt(offset int, err error) error {
 type yamlDocument struct {
 	*sourceText
 	from, to int
-	// The parser counts lines and characters. lineStarts holds the index of the character that begins each line, and
-	// charOffsets the byte offset of each character, unless all have one byte.
+	// The YAML parser gives positions in lines and characters. lineStarts holds the index of the character that begins
+	// each line. charOffsets holds the byte offset of each character, or is nil if every character is one byte.
 	lineStarts, charOffsets []int32
 }
 
@@ -165,7 +164,8 @@ var (
 	templateAction = regexp.MustCompile(`\{\{|\{%`)
 )
 
-// parseDocuments parses each document of a file alone. It skips a broken one unless that mentions a server.
+// parseDocuments parses each document of a file separately. A broken document is skipped, unless it mentions a server
+// or the file has no usable document.
 func (s *sourceText) parseDocuments(f fileExtent) (roots []yamlNode, err error) {
 	starts := []int{f.from}
 	for _, m := range documentStart.FindAllStringIndex(s.text[f.from:f.to], -1) {
@@ -261,7 +261,9 @@ func (d *yamlDocument) offset(line, column int) int {
 // treeSizer sizes a tree with its aliases expanded.
 type treeSizer struct {
 	sizeByAnchor map[*yaml.Node]int // expanded sizes
-	nestedKey    *yaml.Node
+
+	// nestedKey is the first key that is itself a mapping, which is a sign of an unrendered template.
+	nestedKey *yaml.Node
 }
 
 func (s *treeSizer) size(n *yaml.Node) int {
@@ -295,7 +297,8 @@ func (s *sourceText) lineBounds(offset int) (from, to int) {
 	return from, len(s.text)
 }
 
-// describeLines names the lines of some offsets, such as "lines 23, 25". With several files it names those too.
+// describeLines names the lines of some offsets, such as "lines 23, 25". With several files, it writes FILE:LINE for
+// each.
 func (s *sourceText) describeLines(offsets ...int) string {
 	var names []string
 	for _, offset := range slices.Sorted(slices.Values(offsets)) {

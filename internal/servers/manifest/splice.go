@@ -16,7 +16,7 @@ type splice struct {
 	text     string
 }
 
-// applySplices returns the text with some splices. ok is false if they contradict each other.
+// applySplices returns the text with the splices applied. ok is false if they conflict.
 func (s *sourceText) applySplices(splices []splice) (text string, ok bool) {
 	slices.SortStableFunc(splices, func(a, b splice) int {
 		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
@@ -41,8 +41,8 @@ func (s *sourceText) applySplices(splices []splice) (text string, ok bool) {
 	return b.String() + s.text[consumed:], true
 }
 
-// replacement returns the splice that gives a word another value: where that stands, which may be in a
-// variable, or else where the word is used.
+// replacement returns the splice that gives a word another value. The splice goes where the old value is written, which
+// may be a variable's definition. If atUse is set or there is no such place, it goes where the word is used.
 func (s *sourceText) replacement(w script.Word, value string, atUse bool) (edit splice, ok bool) {
 	span := w.Written()
 	if atUse || span.To == 0 {
@@ -64,8 +64,8 @@ var (
 	restOfLineEmpty = regexp.MustCompile(`^[ \t]*\\?$`)
 )
 
-// insertion returns the splice that puts a word, which needs no quotes, before or after a neighbour.
-// It gets a line of its own if the neighbour has one.
+// insertion returns the splice that puts a word, which needs no quotes, before or after a neighbour. The word gets a
+// line of its own if the neighbour has one.
 func (s *sourceText) insertion(word string, neighbour script.Word, after bool) splice {
 	from, to := int(neighbour.Home.From), int(neighbour.Home.To)
 	lineFrom, _ := s.lineBounds(from)
@@ -99,7 +99,7 @@ func (s *sourceText) insertion(word string, neighbour script.Word, after bool) s
 	return splice{from, from, word + separator}
 }
 
-// removal returns the splice that removes a word with its separator, and its line if it has one.
+// removal returns the splice that removes a word with its separator, or the whole line if the word has its own.
 func (s *sourceText) removal(w script.Word) splice {
 	from, to := int(w.Home.From), int(w.Home.To)
 	lineFrom, _ := s.lineBounds(from)
@@ -108,7 +108,7 @@ func (s *sourceText) removal(w script.Word) splice {
 		return splice{from: max(0, lineFrom-1), to: lineTo}
 	}
 
-	// An item of a flow list goes with the comma after it, or else with the comma before it.
+	// An item of a flow list is removed with the comma after it, or else with the comma before it.
 	if comma := commaAfter.FindString(s.text[to:]); !w.Spaced && comma != "" {
 		return splice{from: from, to: to + len(comma)}
 	}
@@ -122,7 +122,8 @@ func (s *sourceText) removal(w script.Word) splice {
 	return s.spacedRemoval(from, to)
 }
 
-// spacedRemoval removes words of a script with the separator before them, or else with the one after.
+// spacedRemoval returns the splice that removes words of a script with the separator before them, or else with the
+// separator after them.
 func (s *sourceText) spacedRemoval(from, to int) splice {
 	before := strings.TrimRight(s.text[:from], " \t")
 	_, lineTo := s.lineBounds(to)
@@ -141,7 +142,7 @@ func (s *sourceText) spacedRemoval(from, to int) splice {
 	return splice{from: len(before), to: to}
 }
 
-// removals removes the words of a flag.
+// removals returns the splices that remove a flag and its values.
 func (s *sourceText) removals(words []script.Word) (splices []splice) {
 	first, last := words[0], words[len(words)-1]
 	between := ""
@@ -149,7 +150,7 @@ func (s *sourceText) removals(words []script.Word) (splices []splice) {
 		between = s.text[first.Home.To:last.Home.From]
 	}
 
-	// In a script, a flag and its value go in one piece if only a separator lies between them.
+	// In a script, a flag and its value are removed together if only a separator lies between them.
 	if first.Spaced && between != "" && separatorAfter.FindString(between) == between {
 		return []splice{s.spacedRemoval(int(first.Home.From), int(last.Home.To))}
 	}

@@ -6,15 +6,16 @@ import (
 	"slices"
 )
 
-// Unread names what the files hold beside the fleet, although the reader has not looked at it.
+// Unread lists the objects and settings in the files that may affect the fleet, but that [Read] does not interpret.
 type Unread struct {
-	// Limits are known to hold servers back, or to steer their requests. Nothing is known of Others.
+	// Limits are known to throttle the servers or to steer their requests. The effect of Others is unknown.
 	Limits, Others []string
 	// Timeouts may end requests before the servers do.
 	Timeouts []string
 	// Picker is the file and line of an endpoint picker's configuration, or "".
 	Picker string
-	// PickerHasAffinity is all that is read of it: it lists the filter of the profile optimized_baseline.
+	// PickerHasAffinity reports that the picker's configuration lists prefix-cache-affinity-filter, as the profile
+	// optimized_baseline does.
 	PickerHasAffinity bool
 }
 
@@ -38,7 +39,7 @@ var (
 	affinityFilter = regexp.MustCompile(`(?m)^[^#\n]*\bprefix-cache-affinity-filter\b`)
 )
 
-// findUnread lists what may bear on the capacity of the chosen servers, and was not visited in reading them.
+// findUnread fills d.Unread with what may affect the capacity of the chosen servers, but was not used to read them.
 func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
 	unread := &d.Unread
 	for _, c := range chosen {
@@ -86,8 +87,8 @@ func (d *Deployment) findUnread(set *objectSet, chosen []*container) {
 	}
 }
 
-// addLimitsAndTimeouts adds the limits on requests and the timeouts in the value of a key, and in the files that it
-// holds as text.
+// addLimitsAndTimeouts adds the request limits and timeouts found in n, the value of key. It also searches strings,
+// which may hold whole configuration files.
 func (u *Unread) addLimitsAndTimeouts(key string, n yamlNode) {
 	for _, match := range namedNumber.FindAllStringSubmatch(key+": "+n.text(), -1) {
 		name, setting := match[1], match[1]+"="+match[2]

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
 
-// envExpander fills the variables of one container in.
+// envExpander expands references to the environment variables of one container.
 type envExpander struct {
 	*sourceText
 	script.Environment
@@ -23,8 +23,8 @@ type variableRef struct {
 	span script.Span
 }
 
-// replaceReferences replaces the references in a word. resolve gets the rest of the word from each "$", and
-// returns the value and the length of the reference there, or 0.
+// replaceReferences replaces the variable references in a word. At each "$", resolve gets the rest of the word. It
+// returns the value and the length of the reference, or a length of 0 if no reference starts there.
 func (e *envExpander) replaceReferences(w script.Word, resolve func(rest script.Word) (script.Word, int)) script.Word {
 	text := w.Text()
 	var pieces []script.Word
@@ -217,7 +217,7 @@ func (e *envExpander) defineVariables(o *manifestObject, variables yamlNode) {
 		name := item.get("name").text()
 		keyRef := item.get("valueFrom", "configMapKeyRef")
 		switch configMapValue := o.configMap(keyRef.get("name").text()).get(keyRef.get("key").text()); {
-		case item.isScalar(): // the host passes it through, if it has it
+		case item.isScalar(): // a bare NAME takes its value from the host
 		case configMapValue.isScalar():
 			e.Values[name] = configMapValue.word()
 		case item.get("valueFrom").exists():

@@ -14,12 +14,11 @@ import (
 // workload is a server with its workers, and the replicas of both.
 type workload struct {
 	role    string
-	members []workloadMember // the first leads
-	// replicaCounts holds the counts above the leader, from the innermost.
+	members []workloadMember // the first is the leader
+	// replicaCounts holds the counts in the mappings around the leader, innermost first.
 	replicaCounts []countField
 	// replicaOwner is the mapping with the innermost count, or else the object.
-	replicaOwner *nestedMapping
-	// serversPerReplica is the number of servers in one replica.
+	replicaOwner      *nestedMapping
 	serversPerReplica int
 	// hasSeparateWorkers reports that some of its workers are objects of their own.
 	hasSeparateWorkers bool
@@ -34,8 +33,8 @@ type workloadMember struct {
 func (w *workload) leader() workloadMember      { return w.members[0] }
 func (w *workload) command() *servercmd.Command { return w.leader().pool.Command() }
 
-// replicaCounts returns the replica counts above a container, from the innermost, and the mapping with the innermost
-// count.
+// replicaCounts returns the replica counts in the mappings around a container, innermost first. owner is the mapping
+// with the innermost count, or the object's root if there is no count.
 func (c *container) replicaCounts() (counts []countField, owner *nestedMapping) {
 	if c.object.isCompose {
 		if n := c.get("deploy", "replicas"); n.isScalar() {
@@ -57,7 +56,7 @@ func (c *container) replicaCounts() (counts []countField, owner *nestedMapping) 
 	return counts, owner
 }
 
-// namedRole returns the role in the innermost name that has one.
+// namedRole returns the role in the innermost enclosing name that contains either "prefill" or "decode", or "".
 func (c *container) namedRole() string {
 	for _, name := range c.enclosingNames() {
 		name = strings.ToLower(name)
@@ -83,7 +82,8 @@ func (m *nestedMapping) inWorkerTemplate() bool {
 	return false
 }
 
-// memberRoles gives each member its role: that of its flags, or else of its names if both roles occur.
+// memberRoles returns each member's role as its flags give it. Names fill in the missing roles, but only if the fleet
+// then has both a prefill and a decode member.
 func memberRoles(members []workloadMember) []string {
 	var rolesByFlags, rolesByNames []string
 	for _, m := range members {
@@ -93,8 +93,7 @@ func memberRoles(members []workloadMember) []string {
 
 	for i, m := range members {
 		// Dynamo marks only its prefill workers.
-		if rolesByNames[i] == "" &&
-			m.pool.Command().IsDynamo() &&
+		if rolesByNames[i] == "" && m.pool.Command().IsDynamo() &&
 			slices.Contains(rolesByFlags, servercmd.Prefill) {
 			rolesByNames[i] = servercmd.Decode
 		}
@@ -126,15 +125,13 @@ func workloadsOf(containers []*container) (workloads []*workload) {
 		replicas, owner := member.replicaCounts()
 		signature := member.pool.Command().Signature()
 
-		// A member joins a workload of its role under the same replica count. One whose flags make it a worker may also
-		// join a workload elsewhere that has the same settings.
+		// A member joins a workload with the same role and replica owner, and a leader must also have the same
+		// settings. A member whose flags make it a worker may instead join a workload elsewhere with the same settings.
 		hasSameOwner := func(w *workload) bool {
 			return w.replicaOwner.raw == owner.raw && w.replicaOwner.object == owner.object
 		}
 		index := slices.IndexFunc(workloads, func(w *workload) bool {
-			return w.role == role &&
-				hasSameOwner(w) &&
-				(member.isWorker() || w.command().Signature() == signature)
+			return w.role == role && hasSameOwner(w) && (member.isWorker() || w.command().Signature() == signature)
 		})
 		if index < 0 && member.pool.Servers == 0 {
 			index = slices.IndexFunc(workloads, func(w *workload) bool {
@@ -155,15 +152,17 @@ func workloadsOf(containers []*container) (workloads []*workload) {
 		w := workloads[index]
 		w.members = append(w.members, member)
 		w.hasSeparateWorkers = w.hasSeparateWorkers || !hasSameOwner(w)
-		if member.parent != nil && member.parent == w.leader().parent && member.key == "containers" { // another server in the same pod
+
+		// Another container of the same pod adds its servers to each replica.
+		if member.parent != nil && member.parent == w.leader().parent && member.key == "containers" {
 			w.serversPerReplica += member.pool.Servers
 		}
 	}
 	return workloads
 }
 
-// workloadName returns what --workload calls a container among others: its object's name, with the namespace or
-// an inner name if that is not enough.
+// workloadName returns the name by which --workload selects the container: its object's name, qualified by the
+// namespace or an inner name if it is ambiguous among containers.
 func (c *container) workloadName(containers []*container) string {
 	namesakes := lists.Filter(containers, func(other *container) bool {
 		return other != c && other.object.name == c.object.name
@@ -188,8 +187,8 @@ func (c *container) workloadName(containers []*container) string {
 	return c.object.name
 }
 
-// selectServers returns the servers that some names select, separated by commas. A name that none has
-// selects those whose names contain it, such as a prefill and a decode pool.
+// selectServers returns the servers that a comma-separated list of names selects. A name without an exact match selects
+// the servers that have it as an inner name or as part of their object's name, such as a prefill and a decode pool.
 func selectServers(servers []*container, names string) (chosen []*container, err error) {
 	for want := range strings.SplitSeq(names, ",") {
 		want = strings.TrimSpace(want)
@@ -224,8 +223,7 @@ func listServers(servers []*container) string {
 	const maxListed = 12
 	var names []string
 	for _, c := range servers[:min(maxListed, len(servers))] {
-		names = append(names, fmt.Sprintf("%s (%s)",
-			displayName(c.workloadName(servers)), c.doc.fileLine(c.offset())))
+		names = append(names, fmt.Sprintf("%s (%s)", displayName(c.workloadName(servers)), c.doc.fileLine(c.offset())))
 	}
 	if len(servers) > maxListed {
 		names = append(names, fmt.Sprintf("%d more", len(servers)-maxListed))

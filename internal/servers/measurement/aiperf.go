@@ -49,12 +49,8 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	}
 
 	// The measured requests go on where the warm-up stopped, and wrap around to its prompts.
-	numWarmUp := positiveInt(
-		config,
-		`phases.#(kind=="warmup").requests`,
-		`phases.#(name=="warmup").requests`,
-		"loadgen.warmup_request_count",
-	)
+	numWarmUp := positiveInt(config,
+		`phases.#(kind=="warmup").requests`, `phases.#(name=="warmup").requests`, "loadgen.warmup_request_count")
 	numPrompts := r.reuse.repeats.numPrompts
 	numWarmed := min(numWarmUp, numPrompts, numWarmUp+r.numCompleted-numPrompts)
 	if 10*numWarmed > r.numCompleted && !strings.HasPrefix(data.cacheBust(), "warmup_isolation") {
@@ -62,8 +58,8 @@ func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	}
 
 	r.usesRandomTokens = data.Get("prompts.corpus").Str == "random"
-	r.unmodelledSettings = enabledOptions(
-		data.Result, "audio.batch_size", "video.batch_size", "audio_batch_size", "video_batch_size")
+	r.unmodelledSettings = enabledOptions(data.Result,
+		"audio.batch_size", "video.batch_size", "audio_batch_size", "video_batch_size")
 	if data.isLegacy {
 		r.unmodelledSettings = enabledOptions(data.Result, "audio.length.mean", "video.width")
 	}
@@ -81,14 +77,10 @@ func (d aiperfData) cacheBust() string {
 	return cmp.Or(d.Get("prompts.cache_bust.target").Str, d.Get("cache_bust.target").Str)
 }
 
-// images reads ImageConfig.
+// images reads AIPerf's ImageConfig.
 func (d aiperfData) images() Images {
 	if d.mean("image.width") > 0 {
-		return sizedImages(
-			cmp.Or(d.mean("image.batch_size"), 1),
-			d.mean("image.width"),
-			d.mean("image.height"),
-		)
+		return sizedImages(cmp.Or(d.mean("image.batch_size"), 1), d.mean("image.width"), d.mean("image.height"))
 	}
 	side := func(path string) int {
 		if !d.Get(path).Exists() {
@@ -99,7 +91,7 @@ func (d aiperfData) images() Images {
 	return sizedImages(d.mean("images.batch_size"), side("images.width"), side("images.height"))
 }
 
-// prefixReuse reads the prefixes and the repeats of prompts with a mean length.
+// prefixReuse reads the shared prefixes and the repeats of the prompts. meanInput is their measured mean length.
 func (d aiperfData) prefixReuse(meanInput float64) (reuse prefixReuse) {
 	const currentPath, legacyPath = "prefix_prompts.", "prompt.prefix_prompt."
 	reuse.repeats = promptRepeats{
@@ -120,10 +112,8 @@ func (d aiperfData) prefixReuse(meanInput float64) (reuse prefixReuse) {
 	// lengths.
 	systemTokens := positiveInt(d.Result, currentPath+"shared_system_length", legacyPath+"shared_system_prompt_length")
 	verbatim := enabledOptions(d.Result, "system_prompt", "system_prompt_file")
-	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 &&
-		userTokens > 0 &&
-		reuse.sharingDataSet == "" &&
-		!d.images().inDataSet {
+	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 && userTokens > 0 &&
+		reuse.sharingDataSet == "" && !d.images().inDataSet {
 		systemTokens = max(0, int(min(meanInput, maxCallTokens))-userTokens-d.mean(currentPath+"user_context_length"))
 	} else {
 		reuse.unmodelledSharing = append(reuse.unmodelledSharing, verbatim...)
@@ -135,7 +125,8 @@ func (d aiperfData) prefixReuse(meanInput float64) (reuse prefixReuse) {
 		reuse.prefixTokens = positiveInt(d.Result, currentPath+"length", legacyPath+"length")
 	}
 
-	// A marker ends what conversations share (_apply_cache_bust). One at the end of the first turn changes no hit.
+	// A cache-busting marker ends the prefix that conversations share (_apply_cache_bust). A marker at the end of the
+	// first turn changes no hit.
 	switch bust := d.cacheBust(); {
 	case bust == "system_prefix":
 		reuse = prefixReuse{sharingDataSet: reuse.sharingDataSet, bustsCache: true}
@@ -167,8 +158,8 @@ func aiperfSummary(requestsPath string) benchmarkResult {
 		r = results[0]
 	}
 
-	// Number the entries from 1, in the order of their first use. A request that reports its cached tokens, or has a
-	// cache-busting marker, is not listed.
+	// Number the data set's entries in the order of their first use. numberByEntry counts from 1, so that 0 means
+	// unseen. A request that reports its cached tokens, or has a cache-busting marker, is not listed.
 	numberByEntry := map[string]int{}
 	r.reuse.repeats.promptByRequestID = map[string]int{}
 	gjson.ForEachLine(string(records), func(line gjson.Result) bool {

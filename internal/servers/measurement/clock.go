@@ -8,10 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// A coarse clock spoils short times: a time that is cut to whole steps is half a step too short on average, and a
-// median up to a whole one. So a metric is used only if its median spans this many steps. With whole seconds, that
-// takes a TTFT of 4 s, 10 s from the first token to the last, or a total of 20 s. The TTFT needs few steps because
-// it decides little besides the time per request, and varying lengths smooth the steps of TPOT.
+// A coarse clock distorts short times: a time that is truncated to whole steps is half a step too short on average, and
+// a median up to a whole step. So a metric is used only if its median spans this many steps. With whole seconds, that
+// requires a TTFT of 4 s, 10 s from the first token to the last, or a total of 20 s. The TTFT needs few steps because
+// it decides little in a fit besides the time per request. For TPOT, varying output lengths smooth the steps.
 const (
 	minTTFTSteps   = 4
 	minDecodeSteps = 10
@@ -95,8 +95,8 @@ func (c clockCoarseness) usableTimes(t Times) Times {
 	return t
 }
 
-// warning describes the metrics that the clock spoils, if there are any. The times are impossible to use if neither
-// TPOT nor the total latency is left, unless the log has only a TTFT and that is usable.
+// warning describes the metrics for which the clock is too coarse, if any. It sets Impossible if neither TPOT nor the
+// total latency is usable, unless the log has only a TTFT and that TTFT is usable.
 func (c clockCoarseness) warning(medians Times) TimingWarning {
 	if !c.ttft && !c.tpot && !c.e2e {
 		return TimingWarning{}

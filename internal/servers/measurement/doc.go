@@ -3,7 +3,7 @@
 //
 // A [Reader] finds each [Source] in a file, a folder or the output of a terminal, for all commands.
 // A [Load] holds such times, and the requests that reproduce their load in a simulation. A [Sample]
-// sets a log's medians beside those of a simulation, and [Source.WriteRun] makes a run folder. The
+// compares a log's medians with those of a simulation, and [Source.WriteRun] makes a run folder. The
 // package runs no simulation, and knows no latency model.
 //
 // # Stages of Read
@@ -20,7 +20,7 @@
 //	rebuild  generates requests of those lengths at that pace (rebuild.go)
 //
 // On both paths, the prompts of a benchmark get the shared prefixes, the repeats and the images that its settings
-// state (reuse.go, repeats.go, images.go). A finding names the settings that they do not follow (settings.go).
+// state (reuse.go, repeats.go, images.go). A finding names the settings that are not simulated (settings.go).
 //
 // # Example
 //
@@ -30,8 +30,8 @@
 //
 // # Where a new benchmark tool goes
 //
-// Write a function like parseAIPerf in results.go, and let readJSON recognize the file; unsupported.go lists the
-// forms that only get advice. What the tool
-// states about cache hits goes into reuse.go, and about speculative decoding into drafts.go. A file with
-// the start of each request needs a trace reader instead, and that format's name in benchmarkFormats.
+// Write a function like parseAIPerf in results.go, and let readJSON recognize the file. unsupported.go lists the
+// formats that only get advice. What the tool states about cache hits goes into reuse.go, and about speculative
+// decoding into drafts.go. A file with the start of each request needs a trace reader instead, and that format's name
+// in benchmarkFormats.
 package measurement

@@ -10,10 +10,10 @@ import (
 // Drafts is what a result says of speculative decoding. Zero values are unknown.
 type Drafts struct {
 	Used   bool // the result says that its server drafted
-	Tokens int  // drafts that a pass verifies
-	// AcceptanceLength is the mean number of tokens that a pass gave a request: one, and the accepted drafts.
+	Tokens int  // the draft tokens that a forward pass verifies
+	// AcceptanceLength is the mean number of tokens that a forward pass gave a request: the accepted drafts plus one.
 	AcceptanceLength float64
-	// ChunkTokens is the mean number of tokens in a chunk of the stream, which holds those of a pass.
+	// ChunkTokens is the mean number of tokens in a chunk of the stream. A chunk holds the tokens of one pass.
 	ChunkTokens float64
 }
 
@@ -21,7 +21,7 @@ type Drafts struct {
 // is above 1 because chunks merge now and then, and the means of TPOT and ITL weigh the requests differently.
 const SpeculativeChunkTokens = 1.2
 
-// AllowStreamInterval forgets the size of the chunks if the server's stream interval, in tokens, explains it.
+// AllowStreamInterval clears ChunkTokens if the server's stream interval, in tokens, explains the size of the chunks.
 func (d *Drafts) AllowStreamInterval(tokens int) {
 	if tokens > 1 && d.ChunkTokens <= SpeculativeChunkTokens*float64(tokens) {
 		d.ChunkTokens = 0
@@ -40,8 +40,8 @@ func newDrafts(acceptanceLength, chunkTokens float64) (d Drafts) {
 	return d
 }
 
-// draftsOfServingBenchmark reads what vLLM's benchmark takes from the server's metrics, and SGLang's from
-// its /get_server_info. vLLM's ITL is the gap between chunks; SGLang's divides that by their tokens.
+// draftsOfServingBenchmark reads what vLLM's benchmark takes from the server's metrics, and what SGLang's takes from
+// /get_server_info. vLLM's ITL is the gap between chunks, while SGLang divides that gap by the chunk's tokens.
 func draftsOfServingBenchmark(v gjson.Result) Drafts {
 	d := newDrafts(
 		positiveNumber(v, "spec_decode_acceptance_length", "accept_length"),
@@ -49,22 +49,20 @@ func draftsOfServingBenchmark(v gjson.Result) Drafts {
 	)
 	d.AllowStreamInterval(positiveInt(v, "server_info.stream_interval", "server_info.decode.0.stream_interval"))
 	d.Tokens = positiveInt(v, "spec_decode_per_position_acceptance_rates.#")
-	d.Used = d.Used ||
-		cmp.Or(
-			v.Get("server_info.speculative_algorithm").Str,
-			v.Get("server_info.decode.0.speculative_algorithm").Str,
-		) != ""
+	d.Used = d.Used || cmp.Or(
+		v.Get("server_info.speculative_algorithm").Str,
+		v.Get("server_info.decode.0.speculative_algorithm").Str) != ""
 	return d
 }
 
-// draftsOfAIPerf reads the metrics of AIPerf's summary.
 func draftsOfAIPerf(v gjson.Result) Drafts {
-	return newDrafts(positiveNumber(
-		v, "spec_decode_token_weighted_acceptance_length.avg", "spec_decode_acceptance_length.avg"),
+	return newDrafts(
+		positiveNumber(v, "spec_decode_token_weighted_acceptance_length.avg", "spec_decode_acceptance_length.avg"),
 		positiveNumber(v, "inter_chunk_latency.avg")/positiveNumber(v, "inter_token_latency.avg"))
 }
 
-// draftsOfAIPerfRecords reads the same metrics of the first lines of profile_export.jsonl.
+// draftsOfAIPerfRecords is like [draftsOfAIPerf], but reads the first lines of profile_export.jsonl instead of a
+// summary.
 func draftsOfAIPerfRecords(text []byte) Drafts {
 	const maxLines = 1000
 	var lengthSum, numWithDrafts, tokens, chunks float64

@@ -58,11 +58,12 @@ func parseEvalScope(v gjson.Result) benchmarkResult {
 		Concurrency: positiveInt(summary.field("concurrency", "number of concurrency"), "@this"),
 	}
 	r.reuse.cachedFraction = summary.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
-	r.drafts = newDrafts(0, summary.number("avg decoded tok/iter", "decoded tok/iter",
-		"average decoded tokens per iter (tok/iter)"))
+	r.drafts = newDrafts(0,
+		summary.number("avg decoded tok/iter", "decoded tok/iter", "average decoded tokens per iter (tok/iter)"))
 
 	meansMs := map[string]float64{
-		"ttft": cmp.Or(summary.number("avg ttft (ms)", "ttft (ms)"), 1000*summary.number("average time to first token (s)")),
+		"ttft": cmp.Or(summary.number("avg ttft (ms)", "ttft (ms)"),
+			1000*summary.number("average time to first token (s)")),
 		"tpot": summary.number("avg tpot (ms)", "tpot (ms)"), // versions that state it in seconds keep only two digits
 		"e2e":  1000 * summary.number("avg latency (s)", "average latency (s)"),
 	}
@@ -75,8 +76,8 @@ func parseEvalScope(v gjson.Result) benchmarkResult {
 	return r
 }
 
-// readEvalScopeSettings reads the benchmark_args.json beside a summary (Arguments of evalscope 1.14). That has the
-// defaults of every data set, such as one image.
+// readEvalScopeSettings reads the benchmark_args.json beside a summary (Arguments of evalscope 1.14). That file also
+// has the defaults of the unused data sets, such as one image.
 func readEvalScopeSettings(r *benchmarkResult, path string) error {
 	args, err := readAdjacentSettings(path, "benchmark_args.json")
 	prefix := args.Get("prefix_length")
@@ -96,7 +97,7 @@ func readEvalScopeSettings(r *benchmarkResult, path string) error {
 	switch name := args.Get("dataset").Str; {
 	case args.Get("multi_turn").Bool():
 		r.reuse.sharingDataSet = multiTurnDataSet
-	case args.Get("prompt").Str != "": // it replaces the data set
+	case args.Get("prompt").Str != "": // a fixed prompt replaces the data set
 		r.reuse.repeats.numPrompts = 1
 	case name == "random", name == "random_vl":
 		r.usesRandomTokens = true
@@ -115,7 +116,7 @@ func readEvalScopeSettings(r *benchmarkResult, path string) error {
 		r.images.inDataSet = true
 	case name == "workload_trace", strings.HasPrefix(name, "speed_benchmark"):
 		r.reuse.unmodelledSharing = append(r.reuse.unmodelledSharing, "the data set "+name)
-	case name != "openqa": // the default ignores a prefix, but a plug-in may not
+	case name != "openqa": // the default data set ignores a prefix, but a plug-in may not
 		r.reuse.unmodelledSharing = append(r.reuse.unmodelledSharing, enabledOptions(args, "prefix_length")...)
 	}
 	return err

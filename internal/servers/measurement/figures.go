@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Figures are what a measurement says of its requests as a whole. Unknown ones are NaN.
+// Figures are the aggregate metrics of a measurement's requests. Unknown metrics are NaN.
 type Figures struct {
 	metrics.Latencies
 	Completed, Failed         int
@@ -38,8 +38,8 @@ func (s *Source) Figures() Figures {
 	return f
 }
 
-// computeFigures returns the metrics of the compared requests of a load with starts. Segments of a log have no
-// throughput.
+// computeFigures returns the metrics of the compared requests of a load whose start times are known. The throughput is
+// NaN unless all measured requests are compared and form one part.
 func (l *Load) computeFigures() Figures {
 	var requests []request
 	var span Span
@@ -79,7 +79,7 @@ func (l *Load) computeFigures() Figures {
 // Span is the time from the first start to the last end of some requests.
 type Span struct{ fromMs, toMs, tokens float64 }
 
-// Add counts a request.
+// Add extends the span by a request, and counts its output tokens.
 func (s *Span) Add(startMs, endMs float64, outputTokens int32) {
 	if s.tokens == 0 || startMs < s.fromMs {
 		s.fromMs = startMs
@@ -106,7 +106,7 @@ func (f *Figures) latencies() [3]latencyMetric {
 	}
 }
 
-// sortedValues returns the known values of a latency.
+// sortedValues leaves out the unknown values.
 func (f *Figures) sortedValues(metric latencyMetric) []float64 {
 	values := make([]float64, len(f.times))
 	for i, t := range f.times {
@@ -145,8 +145,8 @@ func (f *Figures) setFromRequests(requests []request) {
 	}
 }
 
-// Judge says for each bound of an SLO which fraction of the completed requests met it. The percentiles of a summary
-// only enclose that fraction.
+// Judge returns a sentence for each bound of an SLO, with the fraction of the completed requests that met it. The
+// percentiles of a summary give only a range for that fraction.
 func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
 	for i, bound := range []*float64{slo.TTFTMs, slo.ITLMs, slo.E2EMs} {
 		if bound == nil {
@@ -190,7 +190,7 @@ func (f *Figures) attainmentRange(metric latencyMetric, boundMs float64) (low, h
 	return low, 1
 }
 
-// Findings names the failed requests.
+// Findings returns a finding with the number of failed requests, if there are any.
 func (f *Figures) Findings() (findings metrics.Findings) {
 	if f.Failed > 0 {
 		findings.Add("not_completed", "%d of %s failed, and the latencies cover only the others: see the server's log.",
@@ -206,13 +206,16 @@ type Overload struct {
 }
 
 // Overload returns nil unless requests came at a rate that the server did not keep up with. serviceMs is their TTFT
-// without a queue. The last answers stretch every benchmark, so most of the TTFT must also be a wait.
+// without a queue. Waiting for the last answers lowers the throughput of every benchmark, so most of the TTFT must also
+// be time in a queue.
 func (f *Figures) Overload(pace Pace, serviceMs float64) *Overload {
 	const longWaitMs = 2000
 	if f.loggedRate > 0 {
 		pace = Pace{Rate: f.loggedRate}
 	}
-	if pace.Rate == 0 || math.IsInf(pace.Rate, 0) || pace.Concurrency > 0 { // clients that wait send no more than is served
+
+	// Under a limit on concurrency, clients send no more than is served.
+	if pace.Rate == 0 || math.IsInf(pace.Rate, 0) || pace.Concurrency > 0 {
 		return nil
 	}
 

@@ -21,16 +21,17 @@ import (
 // Images describes the images of each request of a benchmark. Zero values are unknown.
 type Images struct {
 	Count  int
-	Tokens int // of all of them
-	// Rule gives the tokens of an image. It is nil if the servers take none, or the user has ruled them out.
+	Tokens int // of all images of a request together
+	// Rule gives the tokens of an image. It is nil if the servers take no images, or the user has said that there are
+	// none.
 	Rule func(width, height int) int
 
 	inDataSet         bool           // the benchmark's data set has images
-	onlyText          bool           // it is known to have none
+	onlyText          bool           // the data set is known to have no images
 	randomFlags       string         // see randomMediaKey
 	textTokens        float64        // of a prompt of random-mm
-	size              imagesize.Size // of each, by the benchmark's settings
-	excludedFromInput bool           // the stated input length is known to lack their tokens
+	size              imagesize.Size // of each image, by the benchmark's settings
+	excludedFromInput bool           // the stated input length is known to lack the images' tokens
 }
 
 // sizedImages returns the images that a benchmark's settings state. An impossible number or size stays unknown.
@@ -42,7 +43,7 @@ func sizedImages(count, width, height int) Images {
 	return Images{Count: count, size: size, inDataSet: true}
 }
 
-// imagesOfGuideLLM reads SyntheticImageDataArgs. Of other data, the metrics tell only that it has images.
+// imagesOfGuideLLM reads SyntheticImageDataArgs. For any other data set, the metrics tell only whether it has images.
 func imagesOfGuideLLM(benchmark, report gjson.Result) Images {
 	sources := report.Get(`config.spec.data.#(kind=="synthetic_image")#`).Array()
 	if len(sources) != 1 {
@@ -66,9 +67,7 @@ func (l *Load) HasImages() bool {
 // arguments count the images. vLLM's results state neither.
 func imagesOfServingBenchmark(v gjson.Result, completed int) (images Images) {
 	images.Tokens = int(min(
-		math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))),
-		maxCallTokens/2,
-	))
+		math.Round(positiveNumber(v, "total_input_vision_tokens")/float64(max(1, completed))), maxCallTokens/2))
 	name := dataSetOf(v)
 	if images.Tokens > 0 && (name == "" || name == "image") {
 		images.Count = positiveInt(v, "image_count")
@@ -90,7 +89,7 @@ func imagesOfServingBenchmark(v gjson.Result, completed int) (images Images) {
 	return images
 }
 
-// randomMediaKey is the key for the lines of a printed result with the flags of vLLM's data set random-mm.
+// randomMediaKey is the key under which a printed result stores the lines with the flags of vLLM's data set random-mm.
 const randomMediaKey = "random_mm"
 
 var (
@@ -102,7 +101,8 @@ var (
 	randomBucket    = regexp.MustCompile(`\((\d{2,4}), ?(\d{2,4}), ?(\d+)\)"?: ?([\d.]+)`) // height, width, frames: weight
 )
 
-// readRandomFlags takes the mean images of random-mm from its flags, unless they lack the sizes or ask for videos.
+// readRandomFlags sets a request's mean number of images and image tokens from the flags of random-mm, unless the flags
+// lack the sizes or ask for videos.
 func (im *Images) readRandomFlags(rule func(width, height int) int) {
 	items := int64(1)
 	if match := randomItems.FindStringSubmatch(im.randomFlags); match != nil {
@@ -126,8 +126,8 @@ func (im *Images) readRandomFlags(rule func(width, height int) int) {
 	}
 }
 
-// resolveImages completes the images of a result by what the user has stated, or else by the benchmark's settings.
-// Their tokens add to an input that is known to lack them, or is too short to include them, because
+// resolveImages completes the images of a result from what the user has stated, or else from the benchmark's settings.
+// It adds the images' tokens to an input length that is known to lack them or is too short to include them, because
 // older versions of vLLM's benchmark count only text.
 func (r *benchmarkResult) resolveImages(userImages Images, load *Load) error {
 	load.TakesImages = true
@@ -139,8 +139,7 @@ func (r *benchmarkResult) resolveImages(userImages Images, load *Load) error {
 	case images.onlyText:
 		if userImages.Count > 0 || userImages.Tokens > 0 {
 			load.Findings.AddAtMost(metrics.Note, "images",
-				"The stated images do not apply to %s, whose data set has only text.",
-				load.Name)
+				"The stated images do not apply to %s, whose data set has only text.", load.Name)
 		}
 		return nil
 	case userImages.Tokens > 0:
@@ -164,9 +163,9 @@ func (r *benchmarkResult) resolveImages(userImages Images, load *Load) error {
 		return usererr.New("the file does not say how many tokens its images have").
 			Advise("", "Add their size beside --images, such as --image-size 1280x720.")
 	case images.size.Width > 0:
-		load.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: %s.",
-			load.Name,
-			advice.On("latency.model_name", "give --model a vision model, without --images 0"))
+		load.Findings.Add("images",
+			"The requests of %s have images, which the described servers do not encode: %s.",
+			load.Name, advice.On("latency.model_name", "give --model a vision model, without --images 0"))
 	case images.inDataSet:
 		load.Findings.Add("images",
 			"The requests of %s have images, which count as text because it does not describe them: %s.",
@@ -184,7 +183,7 @@ func (r *benchmarkResult) resolveImages(userImages Images, load *Load) error {
 	return nil
 }
 
-// addImages gives the listed calls of a benchmark the images of its data set. Each turn adds its own to the prompt.
+// addImages gives the listed calls of a benchmark the images of its data set. Each turn adds new images to the prompt.
 func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages Images) error {
 	if !result.images.inDataSet {
 		return nil
@@ -203,7 +202,7 @@ func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages
 
 		imageTokens := int32(min(int(n.Turn+1)*result.images.Tokens, maxCallTokens))
 		if l.countsOnlyText {
-			if recorded.CachedTokens == n.InputTokens { // the reader has cut a hit to the text
+			if recorded.CachedTokens == n.InputTokens { // the trace reader has capped the hit at the text's length
 				recorded.CachedTokens += imageTokens
 			}
 			n.InputTokens += imageTokens
@@ -218,7 +217,7 @@ func (l *Load) addImages(calls []*trace.Task, result benchmarkResult, userImages
 	return nil
 }
 
-// WithImage returns the load with an image of so many tokens in each request, or nil if its images are known.
+// WithImage returns the load with an image of the given tokens in each request, or nil if its images are known.
 func (l *Load) WithImage(tokens int) *Load {
 	if !l.silentOnImages || l.HasImages() {
 		return nil
@@ -231,8 +230,9 @@ func (l *Load) WithImage(tokens int) *Load {
 	return other
 }
 
-// CheckStatedImages names the results, among several, that have images only on the user's word. It rejects one whose
-// input is taken to include them while that of another cannot, since the same benchmark counts in only one way.
+// CheckStatedImages adds a finding that names the results, among several, that have images only because the user says
+// so. It returns an error if the input length of such a result is assumed to include the images while another result's
+// excludes them, since one benchmark counts in only one way.
 func CheckStatedImages(loads []*Load, findings *metrics.Findings) error {
 	textOnlyIndex := slices.IndexFunc(loads, func(l *Load) bool { return l.countsOnlyText })
 	var names []string

@@ -54,8 +54,8 @@ func parseInferencePerf(v gjson.Result) benchmarkResult {
 		tokenScale = (r.outputRate/rate - 1) / (r.outputLen.mean - 1)
 		r.outputRate = rate * r.outputLen.mean
 	}
-	r.setLatencies("time_to_first_token", "time_per_output_token", "inter_token_latency",
-		"request_latency", func(name, statistic string) float64 {
+	r.setLatencies("time_to_first_token", "time_per_output_token", "inter_token_latency", "request_latency",
+		func(name, statistic string) float64 {
 			ms := 1000 * durationOrNaN(successes, "latency."+name+"."+statistic)
 			if name == "time_per_output_token" {
 				return ms * tokenScale

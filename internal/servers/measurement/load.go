@@ -39,7 +39,7 @@ type Load struct {
 	// Figures are the measured latencies and throughput.
 	Figures Figures
 
-	// Times are those of the requests to compare, or nil for a result that has only Medians.
+	// Times holds the latencies of the requests to compare. It is nil for a result that has only Medians.
 	Times   []Times
 	Medians Times // or means: see [Load.Statistic]
 	// Compared counts the requests behind Medians, and Measured all that have times.
@@ -63,14 +63,14 @@ type Load struct {
 
 	// RandomTokens is set if the prompts were random token ids, which choose other experts than text does.
 	RandomTokens bool
-	// TakesImages is set if the images that the user states apply to it, as they do not to a log.
+	// TakesImages is set if the images that the user states apply to this load. They do not apply to a log.
 	TakesImages bool
 
 	timesByID map[string]Times
 	meanNames []string // the names of the times in Medians that are means
 
-	silentOnImages bool         // it is rebuilt from a result that does not say whether it had images
-	countsOnlyText bool         // the tokens of images were added to the input that it states
+	silentOnImages bool         // the result does not say that its data set has images
+	countsOnlyText bool         // the images' tokens were added to the stated input length
 	spreadGuess    *spreadGuess // nil unless the spread of its outputs is inferred
 	rebuildWith    func(Images) (*Load, error)
 }
@@ -78,7 +78,7 @@ type Load struct {
 // Statistic names what Medians holds: "median", or "mean" for a summary that states no median.
 func (l *Load) Statistic() string { return l.StatisticOf("E2E") }
 
-// StatisticOf is [Load.Statistic] for "TTFT", "TPOT" or "E2E". A summary may mix the two.
+// StatisticOf is [Load.Statistic] for "TTFT", "TPOT" or "E2E". A summary may mix medians and means.
 func (l *Load) StatisticOf(name string) string {
 	if slices.Contains(l.meanNames, name) {
 		return "mean"
@@ -86,7 +86,7 @@ func (l *Load) StatisticOf(name string) string {
 	return "median"
 }
 
-// Summarize returns the load's statistics of simulated times.
+// Summarize returns the medians of simulated times, or their means where Medians holds a mean.
 func (l *Load) Summarize(list []Times) Times {
 	t, f := Quantiles(list, 0.5), Figures{times: list}
 	for i, ms := range []*float64{&t.TTFTMs, &t.TPOTMs, &t.E2EMs} {
@@ -139,9 +139,9 @@ type Options struct {
 	SharedPrefix int
 	// Spread is the coefficient of variation of a summary's lengths, if the user states it.
 	Spread *float64
-	// Images are those of each request of a summary, if the user states them.
+	// Images describes the images of each request of a summary, if the user states them.
 	Images Images
-	// Window is the part of a log whose requests are compared. The others are only load.
+	// Window is the part of a log whose requests are compared. The other requests only add load.
 	Window metrics.Window
 	// Pace replaces what a result without start times says of its load, where its fields are not zero.
 	Pace Pace
@@ -154,7 +154,7 @@ type Options struct {
 	// loop starts its requests when simulated ones end, not at the measured times.
 	Rerun bool
 
-	sweepSpread float64 // of the outputs of a closed loop whose own times show none
+	sweepSpread float64 // the spread of the outputs for a closed loop whose own times show none; see [ShareSpread]
 	isRunLog    bool
 }
 
@@ -162,15 +162,15 @@ type Options struct {
 var (
 	resultFormats    = []string{"vllm-bench", "guidellm"}
 	benchmarkFormats = append([]string{"aiperf-profile", "llmservingsim-run", "vllm-vcr"}, resultFormats...)
-	// lengthFormats have no content of prompts.
+	// lengthFormats have the lengths of prompts, but not their content.
 	lengthFormats = append([]string{sheet.Name, sheet.JSONName, "burstgpt", "assumed"}, resultFormats...)
 )
 
 // IsBenchmark reports whether a benchmark tool wrote a trace.
 func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, t.Header().Format) }
 
-// Read returns a load for each [Source] of a path, or that of a run's folder. A result is rebuilt from its summary
-// if it lacks the starts of its requests, or lists only a sample of them.
+// Read returns a load for each [Source] of a path, or one load for the folder of a run. A result is rebuilt from its
+// summary if it lacks the starts of its requests, or lists only a sample of them.
 func Read(path string, opts Options) (loads []*Load, err error) {
 	if _, err := os.Stat(filepath.Join(path, rundir.InfoFile)); err == nil {
 		if opts.Complete != nil {
@@ -251,8 +251,9 @@ var (
 			Remedy("Or give a benchmark's result (see reprise fit --help).")
 )
 
-// unmeasuredError returns the error for a trace without measured times. A reader takes those only beside arrivals, so
-// if these are missing, the error has its note on them.
+// unmeasuredError returns the error for a trace without measured times. A trace reader takes measured times only
+// together with arrival times. If those are missing and the reader has a note on them, the error quotes that note.
+// Otherwise the result is fallback.
 func unmeasuredError(r *trace.Report, fallback error) error {
 	notes := r.AllNotes()
 	first := slices.IndexFunc(notes, func(note trace.Note) bool { return note.OnArrivals })
@@ -273,7 +274,9 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 	if t.Report().Measured == 0 {
 		return nil, unmeasuredError(t.Report(), errNoTimes)
 	}
-	t, err := tasks.WithOppositeAssumption(t, tasks.UnexplainedHits) // the measured times are those with all logged hits
+
+	// The times were measured with all logged cache hits, so keep those hits.
+	t, err := tasks.WithOppositeAssumption(t, tasks.UnexplainedHits)
 	if err != nil {
 		return nil, err
 	}
@@ -336,8 +339,8 @@ var noLoadReasons = []string{
 }
 
 // applyTraceReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated,
-// such as those without token counts, make the load too light and the servers look slow. Up to 5 % of them change the
-// factor too little for a finding.
+// such as those without token counts, make the load too light and the servers look slow. If they are at most 5 % of the
+// rows, they change the fitted correction factor too little for a finding.
 func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
 	const maxLostFraction = 0.05
 	lostRows := 0
@@ -357,7 +360,7 @@ func (l *Load) applyTraceReport(t trace.Trace, opts Options) {
 	}
 
 	for _, f := range findings {
-		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
+		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // l.LeftOut already counts these rows
 		if !counted && !opts.isRunLog {
 			l.Findings.Join(f)
 		}
@@ -416,11 +419,7 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 		n := *call.Node
 		n.After, n.NotBeforeMs = nil, 0
 		n.Extends, n.Keep = -1, 0
-		calls = append(calls, (&trace.Task{
-			ID:        n.ID,
-			ReleaseMs: call.startMs,
-			Nodes:     []trace.Node{n},
-		}).Clone())
+		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: call.startMs, Nodes: []trace.Node{n}}).Clone())
 
 		times, skipReason := timesOf(&n)
 		if role == roleCompared && set.add(times, skipReason, n.OutputTokens) {
@@ -449,11 +448,12 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 	return calls, err
 }
 
-// decideInstanceSplit reports whether the instances that a log names are simulated one by one, and if so, stores their
-// number. If it ignores a column with several names, a finding says why. A number of instances that the user
-// states wins over the column.
+// decideInstanceSplit decides whether the instances that a log names are simulated one by one. If so, it sets
+// l.Instances and returns true. If it ignores a column with several names, a finding says why, except for a run's own
+// log on a pooled fleet. A number of instances that the user states overrides the column.
 func (l *Load) decideInstanceSplit(index *logIndex, opts Options) bool {
-	const minRequests = 5 // requests of an instance on average; fewer suggest that the names are those of connections
+	// With fewer requests per instance, on average, the names are probably those of connections.
+	const minRequests = 5
 	numNamed := len(index.instances)
 	ignoreColumn := func(why string) bool {
 		l.Findings.Join(metrics.NoEffect("The column of instances in "+l.Name, why))

@@ -31,7 +31,7 @@ var printedSettings = map[string]string{
 	"max reqeuest concurrency":      "max_concurrency", // as older versions of SGLang spell it
 }
 
-// printedMetrics does the same for the metrics, except the latencies.
+// printedMetrics maps the labels of the metrics, except the latencies, to the keys of the JSON.
 var printedMetrics = map[string]string{
 	"successful requests":                  "completed",
 	"failed requests":                      "failed",
@@ -182,7 +182,7 @@ func (b *printedBlock) setMetric(key, label, text string, line int) {
 
 func (b *printedBlock) result() benchmarkResult {
 	values := b.values
-	// The list of arguments has the defaults of every data set.
+	// The printed list of arguments has the defaults of every data set, so drop those of the unused ones.
 	for prefix, dataSet := range map[string]string{
 		"gsp_":               "generated-shared-prefix",
 		"prefix_repetition_": "prefix_repetition",
@@ -197,8 +197,8 @@ func (b *printedBlock) result() benchmarkResult {
 		delete(values, "random_range_ratio")
 	}
 
-	// vLLM omits an unlimited rate and concurrency, which are the defaults. Its command or the peak then shows that
-	// all requests were sent at once.
+	// vLLM omits an unlimited rate and concurrency, which are the defaults. Its command or the peak concurrency then
+	// shows that all requests were sent at once.
 	atOnce := (b.hasCommand && !b.mayLimitLoad) || values["max_concurrent_requests"] == values["completed"]
 	if values["request_rate"] == nil && atOnce {
 		values["request_rate"] = "inf"

@@ -19,9 +19,9 @@ import (
 
 // Pace is how a benchmark sent its requests. Zero values are not set.
 type Pace struct {
-	Rate        float64 // per second; infinite: all at once
+	Rate        float64 // requests per second; +Inf sends all at once
 	Concurrency int     // the limit on requests in flight
-	Smoothness  float64 // shape of the gamma distribution of the gaps; infinite: equal gaps
+	Smoothness  float64 // the shape of the gamma distribution of the gaps; +Inf gives equal gaps
 }
 
 // Load returns the pace as a run states it.
@@ -54,8 +54,8 @@ func (p Pace) arrival() workload.Settings {
 	return s
 }
 
-// A short benchmark is simulated several times, each with other random samples, until it has about this many requests.
-// One sample of a hundred arrivals misses its rate by a tenth.
+// A short benchmark is simulated several times with different random samples, until it has about targetRebuiltRequests
+// requests. One sample of a hundred arrivals misses its rate by a tenth.
 const (
 	targetRebuiltRequests = 1000
 	maxRepetitions        = 10
@@ -187,8 +187,8 @@ func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) 
 	return nil
 }
 
-// deriveTPOT gives a summary without a TPOT the one that follows from its E2E, its TTFT and its output length, and
-// reports whether it did. Compared with the E2E alone, a long wait would pass for slow decoding, or hide in it.
+// deriveTPOT gives a summary without a TPOT the TPOT that follows from its E2E, its TTFT and its output length, and
+// returns true if it did. If only the E2E were compared, a long wait could not be told from slow decoding.
 func (r *benchmarkResult) deriveTPOT() bool {
 	t := &r.latencies
 	statesTPOT := t.TPOT.Median > 0 || (t.TPOT.Mean > 0 && !r.medians.hasTTFTOrE2E())
@@ -198,8 +198,7 @@ func (r *benchmarkResult) deriveTPOT() bool {
 
 	tokenMs := (t.E2E.Mean - t.TTFT.Mean) / (r.outputLen.mean - 1)
 	if math.IsNaN(tokenMs) {
-		tokenMs = (t.E2E.Median - t.TTFT.Median) /
-			(cmp.Or(r.outputLen.median, r.outputLen.mean) - 1)
+		tokenMs = (t.E2E.Median - t.TTFT.Median) / (cmp.Or(r.outputLen.median, r.outputLen.mean) - 1)
 	}
 	if !(tokenMs >= minTokenMs) || math.IsInf(tokenMs, 0) { // nothing was streamed
 		return false
@@ -220,22 +219,19 @@ func (r *benchmarkResult) setLengthSpread(spread *float64, pace Pace) {
 		r.inputLen = lengthStats{mean: r.inputLen.mean, stdDev: *spread * r.inputLen.mean}
 		r.outputLen = lengthStats{mean: r.outputLen.mean, stdDev: *spread * r.outputLen.mean}
 	} else if r.lacksDeviation(pace) {
-		r.outputLen.stdDev = r.outputDeviation(
-			pace,
-			max(1, float64(r.numCompleted)/float64(pace.Concurrency)),
-		)
+		r.outputLen.stdDev = r.outputDeviation(pace, max(1, float64(r.numCompleted)/float64(pace.Concurrency)))
 	}
 }
 
 // outputDeviation estimates the standard deviation of the output lengths of a closed loop. Clients with equal outputs
 // stay in lockstep and prefill together, which multiplies the TTFT and lowers the TPOT. A deviation of a few percent
-// ends that, so a rough estimate suffices. It is 0 without one of two signs:
+// ends lockstep, so a rough estimate suffices. It is 0 without one of two signs:
 //   - The p99 latency is too long for the mean output, even at the p99 of TTFT and TPOT.
 //   - By Little's law, clients were idle while the last one ended. After k rounds of requests, that takes about 2√k
 //     deviations, until it reaches half a request.
 //
-// A mean that is a whole number overrules the second sign, except in a summary without a p99 TTFT. That was copied
-// from a table, whose lengths may be nominal.
+// A mean that is a whole number suggests equal outputs, and overrules the second sign. The exception is a summary
+// without a p99 TTFT, which was copied from a table whose lengths may be nominal.
 func (r *benchmarkResult) outputDeviation(pace Pace, rounds float64) (tokens float64) {
 	const minIdle, maxIdle = 0.1, 0.5 // in durations of a request
 	t := &r.latencies
@@ -296,7 +292,8 @@ func (p Pace) withStarts(part Part, requests []request, seed int64) (Part, error
 	return Part{trace.Of(part.Trace.Header(), calls...), workload.Defaults()}, err
 }
 
-// setRequestTimes keeps the times of a detailed result, and reports whether it has some.
+// setRequestTimes keeps the times of a detailed result. It returns false, and changes nothing, if no request has usable
+// times.
 func (l *Load) setRequestTimes(requests []request) bool {
 	var set timeSet
 	byID := map[string]Times{}
@@ -360,14 +357,12 @@ func (l lengthStats) atQuantile(quantile float64) int32 {
 	if quantile > 0.5 {
 		reach = max(0, reach+skew)
 	}
-	return int32(min(
-		max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))),
-		maxCallTokens,
-	))
+	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), maxCallTokens))
 }
 
-// evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more
-// evenly than random samples. Those would miss the median length by several percent, and the factor with it.
+// evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more evenly than
+// random samples. Random samples would miss the median length by several percent, and so would the fitted correction
+// factor.
 func evenQuantiles(i int) (first, second float64) {
 	const plastic = 1.324717957244746
 	_, first = math.Modf(0.5 + float64(i)/plastic)
@@ -390,11 +385,7 @@ func traceOf(requests []request, reuse prefixReuse, images Images) trace.Trace {
 			Extends:      -1,
 			Details:      images.details(),
 		}
-		calls[i] = &trace.Task{
-			ID:        n.ID,
-			ReleaseMs: trace.Untimed(),
-			Nodes:     []trace.Node{n},
-		}
+		calls[i] = &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: []trace.Node{n}}
 		cachedTokens[i] = r.cachedTokens
 	}
 	return trace.Of(trace.Header{Extended: reuse.assignPrompts(calls, cachedTokens)}, calls...)

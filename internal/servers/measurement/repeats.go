@@ -9,8 +9,11 @@ import (
 
 // promptRepeats says which requests of a benchmark have the same prompt. With the zero value, none do.
 type promptRepeats struct {
-	numPrompts        int            // the number of different prompts
-	sampling          string         // "shuffle" for a new order in each round, "random" for sampling with replacement, or else one fixed order
+	numPrompts int // the number of different prompts
+
+	// sampling is "shuffle" for a new order in each round, or "random" for sampling with replacement. Any other value
+	// means one fixed order.
+	sampling          string
 	promptByRequestID map[string]int // empty unless the file says which prompt each request had
 }
 
@@ -39,8 +42,8 @@ type firstPrompt struct {
 	firstSender            string // the first session that sent this prompt
 }
 
-// firstPrompts returns the first prompt of each session, or of each call without one, and reports whether some are
-// equal.
+// firstPrompts returns the first prompt of each session, and whether two sessions start with the same prompt. A call
+// without a session counts as a session of its own.
 func (r promptRepeats) firstPrompts(calls []*trace.Task) (bySession map[string]firstPrompt, repeated bool) {
 	bySession = map[string]firstPrompt{}
 	firstSenderByPrompt := map[int]string{}

@@ -18,10 +18,11 @@ import (
 
 // benchmarkResult is one run of a benchmark tool, as its file summarises it.
 type benchmarkResult struct {
-	// rawJSON is a file that holds this run alone. It is "" for a printed result.
+	// rawJSON is the text of a file that would hold this run alone. Only the saved results of guidellm and of the
+	// serving benchmarks have it.
 	rawJSON  string
 	parseErr error // the text is damaged
-	// hasEmptyAnswers is set if the requests that it calls successful received no text, or hardly any.
+	// hasEmptyAnswers is set if the requests that the tool counts as successful received no text, or hardly any.
 	hasEmptyAnswers bool
 	// hasFixedCount is set if the benchmark sent a fixed number of requests, however long they took.
 	hasFixedCount bool
@@ -32,9 +33,9 @@ type benchmarkResult struct {
 	listsOnlySample bool
 	reuse           prefixReuse
 	drafts          Drafts
-	// usesRandomTokens is as in [Load].
+	// usesRandomTokens becomes [Load.RandomTokens].
 	usesRandomTokens bool
-	// unmodelledSettings names its settings that give a server work which no simulated request has.
+	// unmodelledSettings names the benchmark's settings that give a server work which the simulated requests lack.
 	unmodelledSettings []string
 	// readSettings completes the result at a path, if its tool keeps the settings in another file.
 	readSettings func(r *benchmarkResult, path string) error
@@ -59,7 +60,7 @@ type request struct {
 	ttftMs, e2eMs             float64
 }
 
-// readResults returns the results in the text of a file, or nil if it is no benchmark's.
+// readResults returns the results in the text of a file, or nil if the text is not a benchmark's output.
 func readResults(text []byte) (results []benchmarkResult) {
 	if results := readJSON(textfile.RepairJSON(text)); results != nil {
 		return results
@@ -140,8 +141,8 @@ func durationOrNaN(v gjson.Result, paths ...string) float64 {
 	return ms
 }
 
-// distributionFrom returns the statistics of a latency that a file has. lookUp returns one by its name in summary.json,
-// or NaN.
+// distributionFrom collects the statistics of a latency. lookUp takes a statistic's name in summary.json, and returns
+// its value or NaN.
 func distributionFrom(lookUp func(statistic string) float64) metrics.Distribution {
 	return metrics.Distribution{
 		Mean:   lookUp("mean"),
@@ -156,7 +157,8 @@ func distributionFrom(lookUp func(statistic string) float64) metrics.Distributio
 	}
 }
 
-// setLatencies stores the statistics of a result. lookUp returns one of them for one of the file's four names.
+// setLatencies sets the latencies and medians of a result. ttft, tpot, itl and e2e are the file's names for the
+// latencies. lookUp returns a statistic of the named latency in ms, or NaN.
 func (r *benchmarkResult) setLatencies(ttft, tpot, itl, e2e string, lookUp func(name, statistic string) float64) {
 	distributionOf := func(name string) metrics.Distribution {
 		return distributionFrom(func(statistic string) float64 { return lookUp(name, statistic) })
@@ -244,9 +246,9 @@ func dataSetOf(v gjson.Result) string {
 	return cmp.Or(v.Get("dataset_name").Str, v.Get("dataset-name").Str)
 }
 
-// readRangeRatio sets the deviations of random lengths. SGLang and early versions of vLLM sample uniformly from that
-// fraction of a length up to the full length (compute_random_lens), and vLLM now within that fraction around it. The
-// mean tells which.
+// readRangeRatio sets the deviations of random lengths from random_range_ratio. SGLang and early versions of vLLM
+// sample uniformly from ratio × length up to the full length (compute_random_lens). vLLM now samples from (1 ± ratio) ×
+// length. The measured mean tells which rule was used.
 func (r *benchmarkResult) readRangeRatio(v gjson.Result) {
 	if name := dataSetOf(v); !v.Get("random?range?ratio").Exists() || !strings.HasPrefix(name, "random") {
 		return
@@ -266,7 +268,7 @@ func (r *benchmarkResult) readRangeRatio(v gjson.Result) {
 }
 
 // numRequestsSent returns the number of requests that a serving benchmark sent, or 0 if it does not say. SGLang's
-// shared prefixes ignore num_prompts, and for its data sets from files that is only a limit
+// generated-shared-prefix ignores num_prompts, and its data sets from files use num_prompts only as a limit
 // (sglang/benchmark/datasets).
 func numRequestsSent(v gjson.Result) int {
 	switch v.Get("dataset_name").Str {
@@ -278,9 +280,10 @@ func numRequestsSent(v gjson.Result) int {
 	return positiveInt(v, "num_prompts")
 }
 
-// receivedNoText reports whether the answers of a serving benchmark were empty. SGLang's then counts the tokens that
-// it asked for, with a TTFT of 0, and only the retokenized count shows what arrived. Special tokens and hidden
-// reasoning lower that count too, so it must be far lower, unless most requests also lack a first token.
+// receivedNoText reports whether the answers of a serving benchmark were empty. SGLang's benchmark then counts the
+// tokens that it asked for, with a TTFT of 0, and only the retokenized count shows what arrived. Special tokens and
+// hidden reasoning also lower the retokenized count, so it must be far below the reported count, unless most requests
+// also lack a first token.
 func receivedNoText(v gjson.Result) bool {
 	const minFraction, minFractionWithoutTTFT = 0.1, 0.75
 	reported, received := v.Get("total_output_tokens"), v.Get("total_output_tokens_retokenized")
@@ -294,9 +297,9 @@ func receivedNoText(v gjson.Result) bool {
 	return received.Exists() && received.Float() < minFraction*reported.Float()
 }
 
-// hasRandomTokens reports whether a serving benchmark sent random token ids. vLLM's data set "random" does, and is
-// its default. SGLang's of that name repeats real text, and its "random-ids" does not. vLLM's results seldom name
-// the data set, but its random prompts are less than twice their mean length, which conversations are not.
+// hasRandomTokens reports whether a serving benchmark sent random token ids. vLLM's default data set, "random", has
+// such ids. In SGLang, "random-ids" has them, while "random" repeats real text. vLLM's results seldom name the data
+// set, so the lengths decide: no random prompt is over twice the mean length, but some real conversations are.
 func (r *benchmarkResult) hasRandomTokens(dataSet string) bool {
 	if r.server.Engine == "sglang" || dataSet != "" {
 		return dataSet == "random-ids" || (dataSet == "random" && r.server.Engine != "sglang")
@@ -392,8 +395,8 @@ func parseGuideLLM(benchmark, report gjson.Result) benchmarkResult {
 	}
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(allMetrics.Get("output_token_count.successful.mean"))
 
-	r.setLatencies("time_to_first_token_ms", "inter_token_latency_ms", "",
-		"request_latency", func(name, statistic string) float64 {
+	r.setLatencies("time_to_first_token_ms", "inter_token_latency_ms", "", "request_latency",
+		func(name, statistic string) float64 {
 			value := durationOrNaN(allMetrics.Get(name+".successful"), statistic, "percentiles."+statistic)
 			// Only the request latency is in seconds.
 			if name == "request_latency" {
@@ -461,8 +464,8 @@ func parseAIPerf(v gjson.Result) benchmarkResult {
 	r.readAIPerfPrompts(v, config)
 	r.hasEmptyAnswers = r.numCompleted > 0 && isZero(v.Get("output_sequence_length.avg"))
 
-	r.setLatencies("time_to_first_token", "inter_token_latency", "inter_chunk_latency",
-		"request_latency", func(name, statistic string) float64 {
+	r.setLatencies("time_to_first_token", "inter_token_latency", "inter_chunk_latency", "request_latency",
+		func(name, statistic string) float64 {
 			statistic = strings.NewReplacer("mean", "avg", "median", "p50").Replace(statistic)
 			return durationOrNaN(v, name+"."+statistic) * cmp.Or(msPerUnit[v.Get(name+".unit").Str], math.NaN())
 		})

@@ -25,20 +25,21 @@ type prefixReuse struct {
 	isRoundRobin              bool // the prompts take the prefixes in turn, and not at random
 	repeats                   promptRepeats
 	bustsCache                bool // a marker makes each prompt differ from its repeats
-	// unmodelledSharing names the settings by which prompts may share more.
+	// unmodelledSharing names the settings that may make prompts share more than is simulated.
 	unmodelledSharing []string
-	// sharingDataSet names prompts that share prefixes in another way, such as the turns of conversations.
+	// sharingDataSet describes, for messages, a data set whose sharing the fields above cannot express, such as the
+	// turns of conversations.
 	sharingDataSet string
 }
 
-// sharingDataSets are those of vLLM's and SGLang's benchmarks whose prompts share prefixes.
+// sharingDataSets lists the data sets of vLLM's and SGLang's benchmarks whose prompts share prefixes.
 var sharingDataSets = []string{"generated-shared-prefix", "prefix_repetition", "mooncake", "agentic-trace"}
 
 const multiTurnDataSet = "conversations of several turns"
 
 // reuseOfServingBenchmark reads SGLang's --cache-report and the arguments of its data set. A result of vLLM
 // has the arguments only from --metadata or from vllm bench sweep, which keeps the user's spelling: a ? in a path
-// matches both separators.
+// matches both "-" and "_".
 func reuseOfServingBenchmark(v gjson.Result) prefixReuse {
 	if v.Get("server_info.disable_radix_cache").Bool() {
 		return prefixReuse{}
@@ -56,7 +57,7 @@ func reuseOfServingBenchmark(v gjson.Result) prefixReuse {
 	if tokens := positiveInt(v, "gsp_system_prompt_len"); tokens > 0 {
 		reuse.prefixTokens = tokens
 		reuse.numPrefixes = cmp.Or(positiveInt(v, "gsp_num_groups"), 64)
-		// The prefix lengths vary from that fraction of the stated length up to all of it, so take their mean.
+		// The prefix lengths vary from gsp_range_ratio times the stated length up to all of it, so take their mean.
 		if v.Get("gsp_range_ratio").Exists() {
 			reuse.prefixTokens = int(float64(tokens) * (1 + min(1, positiveNumber(v, "gsp_range_ratio"))) / 2)
 		}
@@ -117,14 +118,15 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (reuse prefixReuse) {
 		case positiveInt(source, "prefix_buckets.#") > 1:
 			reuse.unmodelledSharing = append(reuse.unmodelledSharing, "bucket_weight")
 		case kind != "" && !strings.Contains(kind, "synthetic") && benchmark.Raw != report.Get("benchmarks.0").Raw:
-			reuse.unmodelledSharing = append(reuse.unmodelledSharing, "the prompts of an earlier stage") // each reads its data from the start
+			// Each stage reads its data from the start.
+			reuse.unmodelledSharing = append(reuse.unmodelledSharing, "the prompts of an earlier stage")
 		}
 	}
 	return reuse
 }
 
-// withSharedPrefix applies --shared-prefix, which is 0 if the user gave none. It rejects a data set that shares
-// prefixes if nothing says how many tokens were cached, because a fit would take the hits for speed.
+// withSharedPrefix applies --shared-prefix, which is 0 if the user gave none. It rejects the flag for a result that
+// states its cached tokens. With neither, it rejects a sharingDataSet, because a fit would mistake the hits for speed.
 func (r prefixReuse) withSharedPrefix(sharedPrefix int) (prefixReuse, error) {
 	switch {
 	case sharedPrefix > 0 && r.cachedFraction > 0:

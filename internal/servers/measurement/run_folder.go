@@ -15,15 +15,15 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Load returns the load that the source states or shows.
+// Load returns the rate and concurrency that the source states, or else the concurrency that its start times show.
 func (s *Source) Load() runs.Load { return s.pace().Load() }
 
 // WriteRun writes the source as the folder of a measured run. Its requests keep the ids that a simulation of the
 // log gives them. A source without a Trace has only a summary.
 func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	if s.Trace != nil && s.Trace.Report().Measured == 0 {
-		return unmeasuredError(s.Trace.Report(), errUnmeasured.Remedy(
-			"Or give a benchmark's result, or the folder of a run."))
+		return unmeasuredError(s.Trace.Report(),
+			errUnmeasured.Remedy("Or give a benchmark's result, or the folder of a run."))
 	}
 	draft, err := rundir.Create(dir, false)
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 	}, summary)
 }
 
-// coversPeriod reports whether the source holds whatever came in some time, and not a fixed amount of work.
+// coversPeriod reports whether the source covers a period of time, rather than a fixed amount of work.
 func (s *Source) coversPeriod() bool {
 	if s.Trace == nil || IsBenchmark(s.Trace) {
 		return !s.result.hasFixedCount
@@ -68,7 +68,6 @@ func (s *Source) coversPeriod() bool {
 	return s.Trace.Report().Independent || slices.Contains(lengthFormats, s.Trace.Header().Format)
 }
 
-// summaryFromResult returns the summary of a source without a Trace.
 func (s *Source) summaryFromResult() (*metrics.Summary, error) {
 	figures := s.Figures()
 	hasTimes := figures.TTFT.Median > 0 ||
@@ -221,9 +220,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 
 	rows := logRows{
 		instanceByName: map[string]int32{},
-		write: func(r *metrics.Row) error {
-			return cmp.Or(tally.Add(r), file.Add(r))
-		},
+		write:          func(r *metrics.Row) error { return cmp.Or(tally.Add(r), file.Add(r)) },
 	}
 	err = rows.addAll(t)
 	for range numUnlisted {
@@ -270,8 +267,8 @@ func withoutFailures(t trace.Trace) trace.Trace {
 	return &tasks.Derived{Head: t.Header(), Counts: r, Open: t.Tasks}
 }
 
-// usesOf returns at least one server. The first has all gaps between tokens, since only benchmarks of one server
-// record them.
+// usesOf returns a [metrics.Use] for each server, and at least one. The first has all gaps between tokens, since only
+// benchmarks of one server record them.
 func usesOf(servers int, gapsMs []float64) []metrics.Use {
 	uses := make([]metrics.Use, max(1, servers))
 	for i := range uses {
@@ -302,7 +299,7 @@ func (l *logRows) findings() (findings metrics.Findings) {
 	return findings
 }
 
-// rowOf returns the row of a call that arrived at a time of the run.
+// rowOf returns the row of a call. arrivalMs counts from the start of the run.
 func rowOf(c timedCall, arrivalMs float64, t Times, skipReason string) metrics.Row {
 	nan := math.NaN()
 	row := metrics.Row{
@@ -325,13 +322,7 @@ func rowOf(c timedCall, arrivalMs float64, t Times, skipReason string) metrics.R
 		OutputTokens:    c.OutputTokens,
 		RequestedTokens: c.OutputTokens,
 		Status:          metrics.Completed,
-		Tiers: metrics.Tiers{
-			PredictedPrefix: -1,
-			L0:              -1,
-			L1:              -1,
-			Remote:          -1,
-			Miss:            -1,
-		},
+		Tiers:           metrics.Tiers{PredictedPrefix: -1, L0: -1, L1: -1, Remote: -1, Miss: -1},
 	}
 
 	// The request ends at its latest known time. Unlike max, the comparison skips NaN.

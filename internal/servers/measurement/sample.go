@@ -93,10 +93,7 @@ func (s *Sample) addUnsimulated() {
 		startMs := n.Details.Recorded.StartMs
 		inPart := allEnded || (s.fromMs <= startMs && startMs <= s.toMs)
 		if inPart && uint64(i)%s.stride == 0 {
-			s.slo.add(failedTimes, &metrics.Row{
-				Label:  metrics.Label{Class: n.Class()},
-				Status: metrics.Open,
-			})
+			s.slo.add(failedTimes, &metrics.Row{Label: metrics.Label{Class: n.Class()}, Status: metrics.Open})
 		}
 	}
 

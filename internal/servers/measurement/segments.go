@@ -23,13 +23,14 @@ type logIndex struct {
 	durationsMs []float32 // durations of the calls with a known end
 
 	numMeasured     int             // calls with times
-	numWithInstance int             // those of them that name their instance
-	instances       map[string]bool // their names
+	numWithInstance int             // measured calls that name their instance
+	instances       map[string]bool // the names of those instances
 
 	numBeforeWindow, numAfterWindow int
 }
 
-// applyWindow counts the calls that start before or after a window. They are simulated, but not compared.
+// applyWindow counts the calls that start before or after a window, which are not compared. It returns an error if all
+// calls start outside it.
 func (index *logIndex) applyWindow(w metrics.Window) error {
 	n := len(index.startsMs)
 	if n == 0 {
@@ -99,7 +100,7 @@ type callRole uint8
 
 const (
 	roleSkipped  callRole = iota
-	roleLoadOnly          // it is simulated for its effect on the others
+	roleLoadOnly          // simulated only for its effect on the others
 	roleCompared
 )
 
@@ -111,23 +112,22 @@ const (
 	maxSegments  = 8
 	// maxPaddingFactor limits the calls before and after a segment, as a multiple of the budget.
 	maxPaddingFactor = 3
-	// assumedDurationMs stands for the duration of requests in a log that has only their TTFT.
+	// assumedDurationMs is used as the duration of requests in a log that has only their TTFT.
 	assumedDurationMs = 30e3
 )
 
 // chooseRoles returns the role of each call. A log within the budget is simulated whole. The budget is 16,000 calls, or
 // fewer if the prompts have content and are long.
 //
-// Of a longer log, up to eight segments of 1,000 calls are compared, as many as fit the budget. They lie at equal
-// steps of the rows, so that each period counts by its traffic. The calls of three request durations before a
-// segment fill the servers, and those of one duration after it keep them busy. That duration is the 90th
-// percentile of the total latency.
+// Of a longer log, up to eight segments of 1,000 calls are compared, as many as fit the budget. They are spaced evenly
+// by row, so that each period is weighted by its traffic. The calls that start up to three request durations before a
+// segment fill the servers, and those up to one duration after it keep them busy. That duration is the 90th percentile
+// of the total latency.
 func (index *logIndex) chooseRoles(t trace.Trace) []callRole {
 	numCalls, budget := len(index.startsMs), budgetCalls
 	hasContent := t.Header().Depth != trace.Lengths
 	if r := t.Report(); hasContent {
-		budget = int(max(segmentCalls,
-			min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
+		budget = int(max(segmentCalls, min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
 	}
 
 	inWindow := numCalls - index.numBeforeWindow - index.numAfterWindow
@@ -212,7 +212,7 @@ func shiftEndsToStarts(calls []*trace.Task) {
 	}
 }
 
-// FormatReasons lists counts by reason, the most frequent first: "failed 12, cancelled 3".
+// FormatReasons lists counts by reason, the most frequent first: "failed: 12; cancelled: 3".
 func FormatReasons(counts map[string]int) string {
 	reasons := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))

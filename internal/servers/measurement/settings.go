@@ -14,7 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// readAdjacentSettings reads the JSON or YAML file in which a tool keeps the settings of a result. It may be missing.
+// readAdjacentSettings reads the JSON or YAML file in which a tool keeps the settings of a result. A missing file is
+// not an error.
 func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
 	text, err := textfile.ReadFile(filepath.Join(filepath.Dir(resultPath), name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,10 +38,7 @@ func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
 // enabledOptions returns those of the options that are on, in JSON or as Python prints them.
 func enabledOptions(v gjson.Result, options ...string) []string {
 	return slices.DeleteFunc(options, func(option string) bool {
-		return slices.Contains(
-			[]string{"", "0", "[]", "false", "False", "None"},
-			v.Get(option).String(),
-		)
+		return slices.Contains([]string{"", "0", "[]", "false", "False", "None"}, v.Get(option).String())
 	})
 }
 
@@ -53,7 +51,7 @@ func otherMedia(v gjson.Result, metric string) []string {
 }
 
 // warnOfUnmodelled adds findings for the settings of a benchmark that its simulated requests do not follow. reuse is
-// what those requests share.
+// the result's reuse after --shared-prefix has been applied.
 func (l *Load) warnOfUnmodelled(r *benchmarkResult, reuse prefixReuse) {
 	if len(reuse.unmodelledSharing) > 0 && reuse.cachedFraction == 0 {
 		l.Findings.Add("reuse_differs",

@@ -14,7 +14,7 @@ import (
 // sloComparison checks each request of a log against the SLO twice: with its logged latencies, and with its simulated
 // ones. If the two attainments are far apart, the simulation does not explain the log.
 type sloComparison struct {
-	sla           *metrics.SLA           // nil: nothing is counted
+	sla           *metrics.SLA           // if nil, nothing is counted
 	countsByClass map[string]*missCounts // the only key is "", unless classes have their own SLOs
 }
 
@@ -24,7 +24,7 @@ type missCounts struct {
 	partlyTimed     int // the log lacks one of the latencies that the SLO limits
 	loggedMisses    int // includes the failed requests
 	simulatedMisses int
-	loggedFailures  int // in the log
+	loggedFailures  int
 	numUnsimulated  int // failed without output, so the simulation lacks them
 }
 
@@ -62,8 +62,8 @@ func (m *missCounts) differs() bool {
 	return more >= 2*fewer && gap >= minGap && 100*gap >= m.requests
 }
 
-// add counts one request, unless the end of the run cut it off. A row with the status Open
-// stands for a request that was not simulated.
+// add counts one request, unless the end of the run cut it off or the log lacks every latency that its SLO limits. A
+// row with the status Open represents a request that was not simulated.
 func (c *sloComparison) add(logged Times, simulated *metrics.Row) {
 	if c.sla == nil || simulated.Status == metrics.Unfinished {
 		return
@@ -76,7 +76,7 @@ func (c *sloComparison) add(logged Times, simulated *metrics.Row) {
 		logged.TPOTMs = 0
 	}
 
-	// Hold both sides only to the limits that the log can check.
+	// Apply to both sides only the limits that the log can check.
 	slo := checkableLimits(fullSLO, logged)
 	hasLimits := slo != metrics.SLA{}
 	partlyTimed := slo != fullSLO
@@ -131,8 +131,7 @@ func exceedsLimits(slo metrics.SLA, logged Times) bool {
 func (c *sloComparison) addToSummary(summary *metrics.Summary, sameFleet bool) {
 	// A class of which only failures were counted has no latencies to compare.
 	maps.DeleteFunc(c.countsByClass, func(_ string, m *missCounts) bool { return m.loggedFailures == m.requests })
-	limitsRequests := c.sla != nil &&
-		(c.sla.For("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
+	limitsRequests := c.sla != nil && (c.sla.For("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
 	if len(c.countsByClass) == 0 || !limitsRequests {
 		return
 	}

@@ -35,7 +35,7 @@ type Source struct {
 	digest string          // identifies a source without a Trace
 }
 
-// Reader finds the measurements in files and folders. It must be closed after their last use.
+// Reader finds the measurements in files and folders. Close it after the last use of those measurements.
 type Reader struct {
 	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
 	Open func(path string, asLog bool) (trace.Trace, error)
@@ -76,15 +76,15 @@ func (r *Reader) copyToTemp(name string, from io.Reader) (string, error) {
 // aiperfRequests is the file with the requests in a folder that AIPerf wrote.
 const aiperfRequests = "profile_export.jsonl"
 
-// ResultsIn lists the files of benchmark results in a folder and up to three levels below. It leaves out those that
-// repeat others: AIPerf's exports beside its requests, the summary.json of vllm bench sweep, and inference-perf's
-// reports beside those of its stages.
+// ResultsIn lists the files of benchmark results in a folder and up to three levels below. It leaves out files that
+// duplicate others: AIPerf's exports beside its file of requests, the summary.json of vllm bench sweep, and
+// inference-perf's other reports beside its per-stage reports.
 func ResultsIn(dir string) []string { return resultsIn(dir, 3) }
 
 var resultName = regexp.MustCompile(`(?i)\.(jsonl?|txt|log|out)(\.gz|\.zst)?$`)
 
 func resultsIn(dir string, depth int) (files []string) {
-	entries, _ := os.ReadDir(dir) // it may be a file
+	entries, _ := os.ReadDir(dir) // dir may be a file
 	has := func(name string) bool {
 		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
 	}
@@ -151,10 +151,7 @@ func (s *Source) isPrintOf(saved *Source) bool {
 	const lastDigit = 0.01
 	a := &s.result
 	b := &saved.result
-	difference := max(
-		math.Abs(a.medians.TTFTMs-b.medians.TTFTMs),
-		math.Abs(a.outputRate-b.outputRate),
-	)
+	difference := max(math.Abs(a.medians.TTFTMs-b.medians.TTFTMs), math.Abs(a.outputRate-b.outputRate))
 	return a.rawJSON == "" && b.rawJSON != "" && a.numCompleted == b.numCompleted && difference < lastDigit
 }
 
@@ -231,8 +228,9 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 	return r.sourcesOfResults(name, text, results, hasStarts)
 }
 
-// sourcesOfEngineLog reads the results within an engine's log. Each was measured on the server that started last
-// before it, or else on that of the whole file. Of servers that differ and ran side by side, none is taken.
+// sourcesOfEngineLog reads the results within an engine's log. Each result is attributed to the server that started
+// last before it, or else to the server that the whole file describes. If servers with different settings ran side by
+// side, it is attributed to none.
 func (r *Reader) sourcesOfEngineLog(name, path string) ([]*Source, error) {
 	text, err := textfile.ReadFile(path)
 	results := readPrinted(text)
@@ -266,7 +264,6 @@ func (r *Reader) sourcesOfEngineLog(name, path string) ([]*Source, error) {
 	return sources, cmp.Or(checkAnswersHaveText(name, results), err)
 }
 
-// checkAnswersHaveText rejects a run whose answers were empty.
 func checkAnswersHaveText(name string, results []benchmarkResult) error {
 	if i := slices.IndexFunc(results, func(r benchmarkResult) bool { return r.hasEmptyAnswers }); i >= 0 {
 		return fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
@@ -299,7 +296,9 @@ func (r *Reader) sourcesOfResults(
 		if hasStarts {
 			s.Trace, err = r.openText(s.Name, result.rawJSON)
 		}
-		allFailed := hasStarts && result.numCompleted == 0 && result.numFailed+result.numUnfinished > 0 // its summary stands for it
+
+		// A run in which no request completed has no trace, so its summary is used.
+		allFailed := hasStarts && result.numCompleted == 0 && result.numFailed+result.numUnfinished > 0
 		if err != nil && !allFailed {
 			return nil, invalid.InFile(s.Name, err)
 		}

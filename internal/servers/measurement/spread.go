@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// spreadGuess is the coefficient of variation of a summary's outputs as its times show it, with what rebuilds its load.
+// spreadGuess is the spread (coefficient of variation) of a summary's output lengths, as inferred from its times. It
+// keeps the result and the options, so that the load can be rebuilt with another spread.
 type spreadGuess struct {
 	spread  float64
 	result  benchmarkResult
@@ -17,7 +18,7 @@ func (r *benchmarkResult) lacksDeviation(pace Pace) bool {
 	return r.outputLen.median == 0 && r.outputLen.stdDev == 0 && pace.Concurrency > 1
 }
 
-// InferredSpreads returns the spread of each load whose times had to show it, in ascending order.
+// InferredSpreads returns the spreads of output lengths that were inferred from the loads' times, in ascending order.
 func InferredSpreads(loads []*Load) (spreads []float64) {
 	for _, l := range loads {
 		if l.spreadGuess != nil {
@@ -28,8 +29,9 @@ func InferredSpreads(loads []*Load) (spreads []float64) {
 	return spreads
 }
 
-// ShareSpread gives a load whose times show no spread the median of its sweep: the loads whose mean lengths are within
-// 5 % of its own. They come from one data set, and the few requests of a light load can hide the signs.
+// ShareSpread rebuilds each load whose inferred spread is 0 with the median inferred spread of its sweep. The sweep is
+// the loads whose mean lengths are within 5 % of its own. They come from one data set, and a light load may have too
+// few requests to show the spread.
 func ShareSpread(loads []*Load) error {
 	alike := func(a, b lengthStats) bool { return math.Abs(a.mean/b.mean-1) <= 0.05 }
 	for _, l := range loads {
@@ -56,14 +58,14 @@ func ShareSpread(loads []*Load) error {
 	return nil
 }
 
-// OtherSpreads returns the load with the widest and the narrowest outputs that its times allow, if they had to show
-// the spread. Idle clients show only that outputs vary by at least so much. They also idle in a last round that is
-// not full, so the narrowest outputs are those of a run that filled it in the same time.
+// OtherSpreads returns variants of the load with the widest and the narrowest spread of output lengths that its times
+// allow. It returns nil if the spread was not inferred, or if the outputs seem to be equal. The clients' idle time
+// gives only a lower bound on the spread. Clients also idle if the last round is not full, and only then is there a
+// narrowest variant: that of a run which filled the round in the same time.
 func (l *Load) OtherSpreads() (others []*Load, err error) {
 	const wideSpread = 0.3
 	guess := l.spreadGuess
-	if guess == nil ||
-		(guess.spread == 0 && guess.result.outputLen.mean == math.Round(guess.result.outputLen.mean)) {
+	if guess == nil || (guess.spread == 0 && guess.result.outputLen.mean == math.Round(guess.result.outputLen.mean)) {
 		return nil, nil
 	}
 

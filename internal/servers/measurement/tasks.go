@@ -16,9 +16,7 @@ func writeTasks(draft *rundir.Draft, t trace.Trace) (*metrics.TaskSummary, error
 	if err != nil {
 		return nil, err
 	}
-	results := metrics.NewTasks(metrics.Window{}, func(task *metrics.Task) error {
-		return file.Add(*task)
-	})
+	results := metrics.NewTasks(metrics.Window{}, func(task *metrics.Task) error { return file.Add(*task) })
 	defer results.Close()
 	err = trace.Each(t, func(task *trace.Task) error {
 		return addTask(results, task, t.Report().FirstMs)

@@ -65,7 +65,9 @@ func timesOf(n *trace.Node) (t Times, skipReason string) {
 	case n.Details.Finish == tasks.FinishCutOff:
 		return unknownTimes(), reasonCutOff
 	}
-	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 } // Unix times are not exact below a microsecond
+
+	// Round, because Unix times are not exact below a microsecond.
+	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 }
 	return deriveTimes(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
 }
 
@@ -127,7 +129,7 @@ type timeSet struct {
 	numUntimed  int
 }
 
-// add counts a request, and reports whether it has times.
+// add counts a request, and returns true if it has usable times.
 func (s *timeSet) add(t Times, skipReason string, tokens int32) bool {
 	if skipReason == reasonReversed {
 		s.numReversed++
@@ -153,7 +155,7 @@ type TimingWarning struct {
 	Text       string // "" if the times are plausible
 	Remedy     string // a sentence
 	Impossible bool   // no server has such times, or they are too coarse to tell anything
-	Coarse     bool   // it is about the clock
+	Coarse     bool   // the warning is about the clock's resolution, not the unit
 }
 
 // Message returns the warning as a statement with its remedy.

@@ -10,9 +10,9 @@ import (
 // unevenSpread is enough variation of the outputs to keep the clients of a closed loop out of lockstep.
 const unevenSpread = 0.05
 
-// Traffic returns the configuration keys of synthetic traffic that resembles the load. One shared prefix stands for
-// the cached fraction of its prompts. Synthetic lengths have one spread, which is that of the prompts, since they
-// decide TTFT.
+// Traffic returns the configuration keys of synthetic traffic that resembles the load. One shared prefix models the
+// cached fraction of its prompts. Synthetic prompts and outputs have a common spread. It is that of the prompts, since
+// they decide TTFT, or that of the outputs, capped at unevenSpread, if this is larger.
 func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]any {
 	var inputs, outputs []float64
 	var images, imageTokens float64
@@ -50,7 +50,8 @@ func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]a
 		keys["latency.routing"] = "random"
 	}
 
-	// Of a rate and a limit on concurrency, only one is the load. Little's law says which.
+	// If there are both a rate and a limit on concurrency, only one of them determines the load. Little's law says
+	// which.
 	pace := l.Pace
 	requestMs := l.Medians.TTFTMs + float64(l.Medians.TPOTMs*stats.Mean(outputs))
 	staysBelowLimit := pace.Rate > 0 && pace.Rate*requestMs/1000 < float64(pace.Concurrency)

@@ -8,8 +8,8 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// evalArithmetic expands $((…)) for sums, products and quotients of known integers. Anything else is
-// unknown, under the name of the first variable that has no value.
+// evalArithmetic expands $((…)) for the operators +, -, *, / and % on known integers. Anything else is unknown, under
+// the name of the first variable that has no value.
 func (in *interpreter) evalArithmetic(x syntax.ArithmExpr) Word {
 	switch e := x.(type) {
 	case *syntax.ParenArithm:
@@ -31,7 +31,7 @@ func (in *interpreter) evalArithmetic(x syntax.ArithmExpr) Word {
 var arithmeticAssignment = regexp.MustCompile(
 	`([A-Za-z_]\w*)\s*(?:\+\+|--|(?:[-+*/%&|^]|<<|>>)?=[^=])|(?:\+\+|--)([A-Za-z_]\w*)`)
 
-// forgetAssigned makes the variables unknown that an arithmetic command or expansion assigns.
+// forgetAssigned marks as unknown the variables that an arithmetic command or expansion assigns.
 func (in *interpreter) forgetAssigned(n syntax.Node) {
 	for _, m := range arithmeticAssignment.FindAllStringSubmatch(in.sourceText(n).text, -1) {
 		name := m[1] + m[2]
@@ -53,7 +53,9 @@ func (in *interpreter) evalOperand(w *syntax.Word) Word {
 	if names := Variables(value.text); names != nil {
 		return Unknown(names[0])
 	}
-	n, err := strconv.ParseInt(strings.TrimSpace(value.text), 0, 64) // a shell reads 0x10 and 010 so too
+
+	// Base 0 reads 0x10 and 010 as a shell does.
+	n, err := strconv.ParseInt(strings.TrimSpace(value.text), 0, 64)
 	if err != nil {
 		return Unknown("")
 	}

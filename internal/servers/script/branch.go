@@ -22,7 +22,8 @@ type branch struct {
 	isPerMachine bool
 }
 
-// readBranches reads the alternatives of one choice. Afterwards, what any of them has assigned is unknown.
+// readBranches reads the alternatives of one choice. Afterwards, a variable is unknown if a branch has changed it
+// without ending the script; see [mergeVariable].
 func (in *interpreter) readBranches(branches ...branch) {
 	in.numChoices++
 	choice := in.numChoices
@@ -71,8 +72,9 @@ func sameText(a, b []Word) bool {
 	return slices.EqualFunc(a, b, func(x, y Word) bool { return x.text == y.text })
 }
 
-// mergeVariable returns what is known of a variable after a branch changed it from before to now, given what
-// is known from the other branches. If the branch only appended items, the earlier ones stay known.
+// mergeVariable returns what is known of a variable after a choice. oldItems and newItems are its values before and
+// after one branch, and merged is the result for the earlier branches. If the branches only appended items, the old
+// items stay known.
 func mergeVariable(name string, oldItems, newItems, merged []Word) []Word {
 	switch appended := len(newItems) > len(oldItems) && sameText(oldItems, newItems[:len(oldItems)]); {
 	case sameText(oldItems, newItems):
@@ -92,8 +94,7 @@ func endsScript(body []*syntax.Stmt) bool {
 	if call == nil || len(call.Args) == 0 || last.Background {
 		return false
 	}
-	return call.Args[0].Lit() == "exit" ||
-		(call.Args[0].Lit() == "exec" && len(call.Args) > 1)
+	return call.Args[0].Lit() == "exit" || (call.Args[0].Lit() == "exec" && len(call.Args) > 1)
 }
 
 func (in *interpreter) readBinary(c *syntax.BinaryCmd) {
@@ -108,7 +109,7 @@ func (in *interpreter) readBinary(c *syntax.BinaryCmd) {
 		slices.Reverse(chain)
 		in.readStatement(first)
 		in.readBranches(branch{body: chain})
-	case syntax.OrStmt: // the second command stands in for the first
+	case syntax.OrStmt: // the second command is an alternative to the first
 		in.numChoices++
 		path := in.branchPath
 		choice := in.numChoices
@@ -146,8 +147,9 @@ func (in *interpreter) readCase(c *syntax.CaseClause) {
 	in.readBranches(branches...)
 }
 
-// readLoopOnce reads once the body of a loop whose rounds are not known. What it starts in the background piles up with
-// each round, unless the loop also waits for a process or kills one, as a loop that restarts a server does.
+// readLoopOnce reads one iteration of a loop whose number of iterations is unknown. It marks the calls that the loop
+// starts in the background as Repeated, unless the loop also waits for a process or kills one, as a loop that restarts
+// a server does.
 func (in *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
 	outer := in.inBackground
 	in.inBackground = false // A loop that runs in the background still waits for its own commands.
@@ -166,8 +168,8 @@ func (in *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
 	}
 }
 
-// readFor reads the body once for each item of a known list. It reads it once if the list is unknown, or if
-// rounds may be skipped.
+// readFor reads the body once for each item of a known list. It reads a single iteration if the list is unknown, or if
+// the loop has a break or a continue.
 func (in *interpreter) readFor(c *syntax.ForClause) {
 	if loop, ok := c.Loop.(*syntax.WordIter); ok {
 		items := in.expandWords(loop.Items)
@@ -200,8 +202,7 @@ func mayJump(loop *syntax.ForClause) (jumps bool) {
 		case *syntax.WhileClause, *syntax.ForClause:
 			return node == loop
 		case *syntax.CallExpr:
-			jumps = jumps || (len(n.Args) > 0 &&
-				slices.Contains([]string{"break", "continue"}, n.Args[0].Lit()))
+			jumps = jumps || (len(n.Args) > 0 && slices.Contains([]string{"break", "continue"}, n.Args[0].Lit()))
 		}
 		return true
 	})
@@ -211,8 +212,8 @@ func mayJump(loop *syntax.ForClause) (jumps bool) {
 // unknownList matches variables, patterns of file names and ranges in braces.
 var unknownList = regexp.MustCompile(`[*?{` + unknownStart + `]`)
 
-// RunTogether reports which of some calls run together. Of branches that exclude each other, it takes the
-// first one with the most calls.
+// RunTogether reports, for each call, whether it belongs to one consistent run of the script. Of branches that exclude
+// each other, it takes the first one with the most calls.
 func RunTogether(calls []Call) []bool {
 	// A call outside all branches that end the script belongs to the rest of the script, which is branch 0 of
 	// exitChoice.
@@ -231,7 +232,7 @@ func RunTogether(calls []Call) []bool {
 	}
 
 	order := make([]int, len(calls))
-	weights := make([]int, len(calls)) // the calls in the smallest branch around each
+	weights := make([]int, len(calls)) // for each call, the number of calls in the smallest branch around it
 	for i, c := range calls {
 		order[i] = i
 		weights[i] = len(calls)

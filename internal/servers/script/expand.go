@@ -25,7 +25,7 @@ func (s *wordSplitter) endWord() {
 
 var spaceOrField = regexp.MustCompile(`\s+|\S+`)
 
-// split adds the value of a variable without quotes, which white space divides.
+// split adds the value of an unquoted variable, which is split into words at white space.
 func (s *wordSplitter) split(value Word) {
 	for _, m := range spaceOrField.FindAllStringIndex(value.text, -1) {
 		if strings.TrimSpace(value.text[m[0]:m[1]]) == "" {
@@ -38,12 +38,10 @@ func (s *wordSplitter) split(value Word) {
 	}
 }
 
-// sourceText returns the text of a node of the script.
 func (in *interpreter) sourceText(n syntax.Node) Word {
 	return in.text.Slice(int(n.Pos().Offset()), int(n.End().Offset()))
 }
 
-// expandWords expands the words of a command.
 func (in *interpreter) expandWords(list []*syntax.Word) (words []Word) {
 	for _, w := range list {
 		words = append(words, in.expandWord(w)...)
@@ -66,10 +64,7 @@ func (in *interpreter) expandWord(w *syntax.Word) []Word {
 
 		// Where continued lines were joined into one, a backslash escapes the space before the next word.
 		if i == 0 && strings.HasPrefix(in.sourceText(part).text, `\ `) {
-			value = value.Slice(
-				len(value.text)-len(strings.TrimLeft(value.text, " ")),
-				len(value.text),
-			)
+			value = value.Slice(len(value.text)-len(strings.TrimLeft(value.text, " ")), len(value.text))
 			if value.text == "" {
 				continue
 			}
@@ -85,7 +80,8 @@ func (in *interpreter) expandWord(w *syntax.Word) []Word {
 	return splitter.words
 }
 
-// expandList expands a word that is all of "$@" or "${NAME[@]}". The items keep their homes.
+// expandList expands a word that consists only of "$@" or "${NAME[@]}", quoted or not. The items keep their
+// [Word.Home].
 func (in *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 	parts := w.Parts
 	quotes, quoted := parts[0].(*syntax.DblQuoted)
@@ -96,10 +92,7 @@ func (in *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 		return nil, false
 	}
 	p, _ := parts[0].(*syntax.ParamExp)
-	if p == nil ||
-		p.Exp != nil ||
-		transformsValue(p) ||
-		(p.Param.Value != "@" && !selectsAllItems(p)) {
+	if p == nil || p.Exp != nil || transformsValue(p) || (p.Param.Value != "@" && !selectsAllItems(p)) {
 		return nil, false
 	}
 
@@ -134,7 +127,7 @@ func transformsValue(p *syntax.ParamExp) bool {
 		p.Slice != nil || p.Repl != nil || p.Names != 0 || hasSubscript
 }
 
-// expandValue expands a word without dividing it, as in an assignment. The word may be nil.
+// expandValue expands a word without splitting it, as in an assignment. The word may be nil.
 func (in *interpreter) expandValue(w *syntax.Word, quoted bool) Word {
 	if w == nil {
 		return Word{}
@@ -240,7 +233,6 @@ func (in *interpreter) lookUp(name string) (items []Word, set bool) {
 	return in.arguments[n-1 : n], true
 }
 
-// assign carries out an assignment.
 func (in *interpreter) assign(node *syntax.Assign) {
 	if node.Name == nil || node.Naked {
 		return

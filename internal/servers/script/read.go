@@ -27,7 +27,7 @@ const (
 // Call is a simple command.
 type Call struct {
 	Words []Word // never empty
-	// Variables holds those that have been given or assigned, exported or not. Do not modify it.
+	// Variables holds the variables that have been given or assigned, exported or not. Do not modify it.
 	Variables map[string][]Word
 	// Exported holds the names that the script anywhere puts into an environment. Do not modify it.
 	Exported map[string]bool
@@ -75,7 +75,7 @@ func CheckLength(text string) error {
 		Remedy(giveOnlyServer)
 }
 
-// interpreter follows a script.
+// interpreter walks a script without executing it, tracks its variables, and collects its calls.
 type interpreter struct {
 	frame
 	hasOpenEnv     bool
@@ -123,7 +123,8 @@ func newInterpreter(env Environment) *interpreter {
 	return r
 }
 
-// Read returns the calls of a script whose arguments are unknown, with those of functions that it only defines.
+// Read returns the calls of a script whose arguments are unknown. It includes the calls in functions that the script
+// defines but never calls.
 func Read(text string) ([]Call, error) {
 	r := newInterpreter(Environment{})
 	r.hasUnknownArgs = true
@@ -141,7 +142,8 @@ func Read(text string) ([]Call, error) {
 	return r.calls, r.err
 }
 
-// Run returns the calls that a command line stands for: those of its script if it is "sh -c", or else itself.
+// Run returns the calls that a command line makes: the calls of its script if it is "sh -c", or else the command
+// itself.
 func Run(words []Word, env Environment) ([]Call, error) {
 	r := newInterpreter(env)
 	r.followCall(words)
@@ -157,7 +159,7 @@ func (in *interpreter) chargeWork(bytes int) {
 	}
 }
 
-// withFrame reads a script or a function.
+// withFrame calls read in a new frame for a script or a function, and then restores the variables that were made local.
 func (in *interpreter) withFrame(text Word, arguments []Word, read func()) {
 	outer := in.frame
 	in.frame = frame{text, arguments, outer.depth + 1, map[string][]Word{}}
@@ -239,7 +241,7 @@ func (in *interpreter) readStatement(s *syntax.Stmt) {
 	}
 }
 
-// declare carries out the assignments of export, local and the like. Those of local end with the function.
+// declare carries out the assignments of export, local and the like. A local variable ends with its function.
 func (in *interpreter) declare(c *syntax.DeclClause) {
 	for _, a := range c.Args {
 		if c.Variant.Value == "local" && a.Name != nil {
@@ -254,13 +256,13 @@ func (in *interpreter) declare(c *syntax.DeclClause) {
 	}
 }
 
-// copyVariables returns a copy of the variables.
+// copyVariables counts the copy against maxWork.
 func (in *interpreter) copyVariables() map[string][]Word {
 	in.chargeWork(len(in.variables))
 	return maps.Clone(in.variables)
 }
 
-// withIsolatedVariables reads something whose assignments do not outlast it.
+// withIsolatedVariables calls read, and then undoes its assignments, as a subshell does.
 func (in *interpreter) withIsolatedVariables(read func()) {
 	outer := in.copyVariables()
 	read()
@@ -270,7 +272,8 @@ func (in *interpreter) withIsolatedVariables(read func()) {
 var commentStart = regexp.MustCompile(`\s#`)
 
 func (in *interpreter) readSimpleCommand(c *syntax.CallExpr) {
-	// A comment ends a command even if it ends with a backslash, where the parser goes on.
+	// In a shell, a comment ends a command even if the comment ends with a backslash. The parser continues the command
+	// there, so split it.
 	for i := 1; i < len(c.Args); i++ {
 		if commentStart.MatchString(in.text.Slice(int(c.Args[i-1].End().Offset()), int(c.Args[i].Pos().Offset())).text) {
 			in.readSimpleCommand(&syntax.CallExpr{Assigns: c.Assigns, Args: c.Args[:i]})
@@ -298,7 +301,7 @@ func (in *interpreter) readSimpleCommand(c *syntax.CallExpr) {
 	}
 }
 
-// followCall follows a simple command.
+// followCall interprets a built-in, a function or an inline script, and records any other command as a [Call].
 func (in *interpreter) followCall(words []Word) {
 	if len(words) == 0 || in.followBuiltIn(words[0].text, words[1:]) {
 		return
@@ -344,7 +347,8 @@ func Assignments(words []Word) map[string][]Word {
 	return variables
 }
 
-// followBuiltIn follows the shell's own commands that matter to the others.
+// followBuiltIn interprets the shell's built-in commands that affect which calls are found. It returns false for any
+// other command.
 func (in *interpreter) followBuiltIn(name string, arguments []Word) bool {
 	switch name {
 	case "echo", "printf", ":": // their words only look like commands
@@ -381,8 +385,8 @@ var (
 
 const entryPoint = "--entrypoint"
 
-// InlineScriptIndex returns the index of the script in "… sh -c SCRIPT …" or in "… --entrypoint sh … IMAGE -c SCRIPT
-// …", or -1.
+// InlineScriptIndex returns the index of the word that holds a shell's script, or -1. It knows the forms "sh -c SCRIPT"
+// and "--entrypoint sh … IMAGE -c SCRIPT", with any words around them.
 func InlineScriptIndex(words []Word) int {
 	shellIndex := slices.IndexFunc(words, func(w Word) bool {
 		return slices.Contains(shells, path.Base(strings.TrimPrefix(w.text, entryPoint+"=")))
@@ -400,7 +404,7 @@ func InlineScriptIndex(words []Word) int {
 		case strings.HasPrefix(text, "--"):
 		case hasDashC:
 			return i
-		case isEntryPoint: // the image and the values of docker's options stand before the shell's
+		case isEntryPoint: // the image and the values of docker's options come before the shell's options
 		default:
 			return -1
 		}

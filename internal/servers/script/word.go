@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Span is a range of bytes in the caller's input. The zero Span is nowhere.
+// Span is a range of bytes in the caller's input. The zero Span means that there is no location.
 type Span struct{ From, To int32 }
 
 // byteOrigin says where a byte was written. If a variable carried it, usedAt is the reference to that variable.
 type byteOrigin struct {
 	writtenAt, usedAt Span
-	pastePosition     int32 // its position from 1 in a text that stands in no file
+	pastePosition     int32 // the byte's position, from 1, in a text that was given to [Read]; otherwise 0
 }
 
 // Word is a text that remembers where its bytes came from. Parts of it may be unknown.
@@ -20,9 +20,9 @@ type Word struct {
 	text    string
 	origins []byteOrigin // one for each byte
 
-	// Home is where the word stands among its neighbours, with its quotes.
+	// Home is the location of the whole word, with its quotes, in the command or list that contains it.
 	Home Span
-	// Spaced reports that white space separates it from them. Otherwise it is an item of a list.
+	// Spaced reports that white space separates the word from its neighbours. Otherwise it is an item of a list.
 	Spaced bool
 }
 
@@ -32,7 +32,7 @@ const unknownStart, unknownEnd = "\ue000", "\ue001"
 
 var unknownPart = regexp.MustCompile(unknownStart + `(\w*)` + unknownEnd)
 
-// Plain returns a word that stands nowhere.
+// Plain returns a word without a location in the input.
 func Plain(text string) Word { return Word{text: text, origins: make([]byteOrigin, len(text))} }
 
 // Written returns a word whose i-th byte was written at spans[i].
@@ -132,7 +132,8 @@ func joinSpaced(words []Word) Word {
 	return Join(pieces...)
 }
 
-// Holds reports whether the word was made from the start of a value, and does not just read the same.
+// Holds reports whether w contains the first byte of value, judged by where that byte was written. Equal text is not
+// enough.
 func (w Word) Holds(value Word) bool {
 	return value.text != "" && slices.ContainsFunc(w.origins, func(o byteOrigin) bool {
 		isPlaced := o.pastePosition > 0 || o.writtenAt != Span{}
@@ -142,7 +143,8 @@ func (w Word) Holds(value Word) bool {
 	})
 }
 
-// Through returns the value of a variable as a reference to it yields it.
+// Through returns a copy of w, a variable's value, whose bytes are marked as used at the given reference to the
+// variable.
 func (w Word) Through(reference Word) Word {
 	used := reference.Used()
 	w.origins = slices.Clone(w.origins)
@@ -152,8 +154,8 @@ func (w Word) Through(reference Word) Word {
 	return w
 }
 
-// Written returns where the word's text stands in one piece, which may be in the value of a variable.
-// It is nowhere if the text was put together, or is not known.
+// Written returns where the word's text was written in one piece, which may be in the value of a variable. It returns
+// the zero Span if the text was put together from several places, or is not known.
 func (w Word) Written() Span {
 	if w.text == "" {
 		return Span{}
@@ -168,7 +170,7 @@ func (w Word) Written() Span {
 	return span
 }
 
-// Used returns where the word stands with the references to its variables.
+// Used returns the word's location where it is used, which covers the references to variables rather than their values.
 func (w Word) Used() Span {
 	if w.text == "" {
 		return Span{}
@@ -183,8 +185,8 @@ func spanning(first, last Span) Span {
 	return Span{first.From, last.To}
 }
 
-// homeOf returns the home of the word that the bytes from i up to j make. If one variable carried it
-// together with its neighbours, that is in the variable's value.
+// homeOf returns the [Word.Home] of the word that the bytes from i up to j make. If one variable carried that word
+// together with a neighbour, the home is in the variable's value.
 func (w Word) homeOf(i, j int) Span {
 	if i >= j || j > len(w.text) {
 		return Span{}
@@ -198,7 +200,8 @@ func (w Word) homeOf(i, j int) Span {
 	return spanning(first.usedAt, last.usedAt)
 }
 
-// unescape removes the backslashes before line feeds and the given characters; "" stands for all.
+// unescape removes line continuations, and the backslash before each character in special. If special is "", any
+// character can be escaped.
 func (w Word) unescape(special string) Word {
 	var pieces []Word
 	begin := 0
@@ -226,8 +229,8 @@ var (
 	quotedWord  = regexp.MustCompile(`(?:` + quotedPiece.String() + `)+`)
 )
 
-// Split divides a text into words by its quotes and white space, and expands nothing. Compose reads a
-// command so if it is a string. ok is false if a quote is not closed.
+// Split divides a text into words by its quotes and white space, and expands nothing. Docker Compose reads a command
+// this way if it is a string. ok is false if a quote is not closed.
 func Split(text Word) (words []Word, ok bool) {
 	for _, m := range quotedWord.FindAllStringIndex(text.text, -1) {
 		var pieces []Word
@@ -248,7 +251,7 @@ func Split(text Word) (words []Word, ok bool) {
 	return words, !strings.ContainsAny(quotedWord.ReplaceAllString(text.text, ""), `'"`)
 }
 
-// withHome gives a home to a word of a text.
+// withHome sets the home of a word that white space separates from its neighbours.
 func (w Word) withHome(home Span) Word {
 	w.Home = home
 	w.Spaced = true

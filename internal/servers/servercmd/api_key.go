@@ -3,9 +3,9 @@ package servercmd
 // KeyFlag gives a server or a router its API key.
 const KeyFlag = "api-key"
 
-// requireAPIKey lets the servers ask for a key if the user's fleet does. They get that of its router if they
-// have none, because clients can reach them beside the router or without one. SGLang's gateways send
-// their own key to their workers, and vllm-router passes on that of a client.
+// requireAPIKey makes the servers require an API key if the user's fleet does. Servers without a key of their own get
+// clientKey, the router's key, because clients can bypass the router, or there may be no router. SGLang's gateways send
+// their own key to their workers, and vllm-router forwards the client's key.
 func (l *Line) requireAPIKey(clientKey string) {
 	readsVariable := l.syntax == vllm && l.Key != ""
 	if l.hasFlag(KeyFlag) || readsVariable {

@@ -16,7 +16,7 @@ import (
 
 // Change adds or removes a flag, or gives it another value.
 type Change struct {
-	Name   string // the flag's usual name, without dashes
+	Name   string // the flag's canonical name, without dashes
 	Option string // as it is written, such as --no-enable-prefix-caching; "" removes the flag
 	Value  string // "" for a toggle
 }
@@ -31,15 +31,12 @@ func (c Change) Word() string {
 
 // SizesHostCache reports whether the change may give the server a larger host cache.
 func (c Change) SizesHostCache() bool {
-	return c.Option != "" &&
-		slices.Contains(
-			[]string{offloadFlag, transferFlag, "enable-hierarchical-cache", "hicache-ratio", "hicache-size"},
-			c.Name,
-		)
+	return c.Option != "" && slices.Contains(
+		[]string{offloadFlag, transferFlag, "enable-hierarchical-cache", "hicache-ratio", "hicache-size"}, c.Name)
 }
 
-// Displaces reports whether a change would overwrite the command's connector between the pools
-// (VllmConfig._post_init_kv_transfer_config). The result says what to do instead.
+// Displaces reports whether a change would overwrite the KV connector between the prefill and the decode pool
+// (VllmConfig._post_init_kv_transfer_config). If so, advice says what to do instead.
 func (c *Command) Displaces(change Change) (advice string, displaces bool) {
 	if change.Name != offloadFlag || change.Option == "" || !c.hasHandOffConnector() {
 		return "", false
@@ -63,8 +60,8 @@ func (c *Command) Describe(change Change) string {
 	return "add " + change.Word()
 }
 
-// Affected returns the arguments that a change concerns. If inPlace, each only gets another value.
-// Otherwise they go, and [Change.Word] is added.
+// Affected returns the arguments that a change concerns. If inPlace is true, each only gets another value. Otherwise
+// they are to be removed, and [Change.Word] added.
 func (c *Command) Affected(change Change) (arguments []Argument, inPlace bool) {
 	inPlace = change.Value != ""
 	for _, a := range c.arguments {
@@ -76,7 +73,7 @@ func (c *Command) Affected(change Change) (arguments []Argument, inPlace bool) {
 	return arguments, inPlace && arguments != nil
 }
 
-// With returns the command after some changes. A new flag stands before the first one.
+// With returns a copy of the command with the changes applied. A new flag goes before the first existing flag.
 func (c *Command) With(changes ...Change) (*Command, error) {
 	next := *c
 	for _, change := range changes {
@@ -113,7 +110,7 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 	return &next, nil
 }
 
-// Without returns the command without some flags. shouldDrop gets the usual name of each, and its key or "".
+// Without returns the command without some flags. shouldDrop gets each flag's canonical name, and its key or "".
 func (c *Command) Without(shouldDrop func(flag, key string) bool) *Command {
 	var words []script.Word
 	for _, a := range c.arguments {
@@ -123,22 +120,23 @@ func (c *Command) Without(shouldDrop func(flag, key string) bool) *Command {
 	}
 
 	next := *c
-	if next.parse(words) != nil { // a word has lost the flag that set it apart
+	if next.parse(words) != nil { // a dropped flag separated words that no longer parse without it
 		return c
 	}
 	return &next
 }
 
-// Revision says how a command gets other settings.
+// Revision says how a command must change to have other settings.
 type Revision struct {
 	Changes []Change
 	// Flagless lists the keys that differ, but that no flag sets.
 	Flagless []string
 }
 
-// Changes returns the fewest changes that give the command some settings, as JSON by key, and make it
-// start the given number of independent engines. It keeps the keys that settings lacks, and the model, which is model
-// or unknown. If reading the result back gives other settings, it returns an error with the changes.
+// Changes returns the fewest changes that give the command the settings, which are JSON values by key, and make it
+// start the given number of independent engines. The command keeps its model, and its values for the keys that settings
+// lacks. model is nil if it is unknown. If the changed command does not read back as the settings, Changes returns an
+// error along with the changes.
 func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage, engines int) (rev Revision, err error) {
 	original, _, err := c.settings(model)
 	if err != nil {
@@ -155,8 +153,7 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 	}
 	maps.Copy(want, settings)
 	want["engine.rules"] = c.rulesForRankFlags(settings["engine.rules"])
-	if original[tunable.Weights] == nil &&
-		strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(model) {
+	if original[tunable.Weights] == nil && strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(model) {
 		delete(want, tunable.Weights) // the checkpoint names its own method
 	}
 
@@ -178,7 +175,7 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 			return rev, err
 		}
 		current["engine.rules"] = want["engine.rules"]
-		if gpu, named := want[gpuKey]; named { // no flag sets it, but it decides among flags
+		if gpu, named := want[gpuKey]; named { // no flag sets the GPU, but the choice of flags depends on it
 			current[gpuKey] = gpu
 		}
 
@@ -207,8 +204,9 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 	return rev, fmt.Errorf("--%s does not give the server the simulated setting", rev.Changes[len(rev.Changes)-1].Name)
 }
 
-// preserveConnectors leaves out a change of --kv-transfer-config that would lose the connector between the
-// pools or LMCache, whose size no flag sets, and then returns an error too.
+// preserveConnectors drops a change of --kv-transfer-config that would lose the connector between the pools, or
+// LMCache's connector, whose size no flag sets. If it drops the change, it returns an error along with the remaining
+// changes.
 func (c *Command) preserveConnectors(changes []Change) ([]Change, error) {
 	index := slices.IndexFunc(changes, func(change Change) bool { return change.Name == transferFlag })
 	if index < 0 {
@@ -231,7 +229,8 @@ func (c *Command) preserveConnectors(changes []Change) ([]Change, error) {
 	return slices.Delete(changes, index, index+1), err
 }
 
-// settings returns the keys that the command sets, as [composeCommand] takes them, and its independent engines.
+// settings returns the keys that the command sets, in the form that [composeCommand] takes, and the number of its
+// independent engines.
 func (c *Command) settings(m *arch.Model) (map[string]json.RawMessage, int, error) {
 	t, err := c.Translate(m)
 	if err != nil {
@@ -245,7 +244,8 @@ func (c *Command) settings(m *arch.Model) (map[string]json.RawMessage, int, erro
 	return settings, t.Replicas, nil
 }
 
-// rulesForRankFlags returns the rules under which SGLang's attention ranks are written as the user wrote them.
+// rulesForRankFlags returns the value of engine.rules under which [composeSGLang] writes attention ranks with the same
+// flags as the user did. If the command has no such flags, it returns rules.
 func (c *Command) rulesForRankFlags(rules json.RawMessage) json.RawMessage {
 	switch {
 	case c.flagValues["attn-dp-size"] != "":
@@ -258,10 +258,13 @@ func (c *Command) rulesForRankFlags(rules json.RawMessage) json.RawMessage {
 	return rules
 }
 
-// obsoleteFlagChanges returns the changes to flags that only restate the layout, and takes their keys from want.
+// obsoleteFlagChanges returns the changes to flags that would contradict the wanted parallel layout. It deletes the
+// keys of the removed flags from want.
 func (c *Command) obsoleteFlagChanges(want map[string]json.RawMessage, engines int) (changes []Change) {
 	layout := commandBuilder{remaining: want}
-	if string(want["latency.expert_parallel_size"]) == "1" && c.flagValues["moe-a2a-backend"] != "" { // it implies expert parallelism
+
+	// --moe-a2a-backend implies expert parallelism, so it must go at an EP size of 1.
+	if string(want["latency.expert_parallel_size"]) == "1" && c.flagValues["moe-a2a-backend"] != "" {
 		delete(want, "latency.all2all_backend")
 		delete(want, "latency.two_batch_overlap")
 		for _, name := range []string{"moe-a2a-backend", "deepep-mode", "enable-two-batch-overlap"} {
@@ -282,7 +285,7 @@ func (c *Command) obsoleteFlagChanges(want map[string]json.RawMessage, engines i
 	return changes
 }
 
-// flagsFor returns the flags that stand for some settings by name, and the settings that have no flag.
+// flagsFor returns the flags that express the settings, keyed by flag name, and the settings that have no flag.
 func (c *Command) flagsFor(
 	settings map[string]json.RawMessage, engines int,
 ) (flags map[string]Change, flagless map[string]json.RawMessage) {
@@ -291,9 +294,10 @@ func (c *Command) flagsFor(
 		builder.addFlag(c.syntax.replicasFlag, engines)
 	}
 
-	// Parse the words after "ENGINE serve" again, to get each flag's usual name and its value.
+	// Parse the words after "ENGINE serve" again, to get each flag's canonical name and its value. The error is
+	// ignored, because a rejected flag shows up as a difference.
 	parsed := Command{syntax: c.syntax, flagValues: map[string]string{}}
-	_ = parsed.applyArgs(c.syntax.spellings(), plainWords(builder.words[2:]...)) // a flag that it rejects shows as a difference
+	_ = parsed.applyArgs(c.syntax.spellings(), plainWords(builder.words[2:]...))
 	flags = map[string]Change{}
 	for _, a := range parsed.arguments {
 		if a.Name != c.syntax.modelFlag {
@@ -304,7 +308,7 @@ func (c *Command) flagsFor(
 	return flags, builder.remaining
 }
 
-// HasFlagFor reports whether a flag of the command's engine stands for a key of some settings.
+// HasFlagFor reports whether the command's engine has a flag that expresses key, given all of settings.
 func (c *Command) HasFlagFor(key string, settings map[string]json.RawMessage) bool {
 	if c.syntax == trtllm {
 		return slices.ContainsFunc(trtllm.flags, func(f flagSpec) bool { return f.configKey == key })

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Claim is a port, a socket or a name that a server needs for itself, and that the script does not vary.
+// Claim is a port, a socket or a name that a server needs for itself, but that the launch script leaves the same for
+// all servers of a pool.
 type Claim struct {
 	What      string
 	FleetWide bool // it must also differ between nodes
@@ -17,19 +18,21 @@ type Claim struct {
 const eventsFlag = "kv-events-config"
 
 var (
-	// boundPort matches a fixed address that ZeroMQ binds. The engines connect to one that names a host.
+	// boundPort matches a TCP address with a fixed port that ZeroMQ binds. If an address names a host, the engines
+	// connect to it instead.
 	boundPort = regexp.MustCompile(`(tcp://(?:\*|\[::\]):)[1-9]\d*`)
-	// boundAddress matches any address that it binds, also a socket's file or a port in a variable.
+	// boundAddress matches any address that ZeroMQ binds, including a socket file or a port in a variable.
 	boundAddress  = regexp.MustCompile(`ipc://|tcp://(\*|\[::\]):[^0]`)
 	eventsAddress = regexp.MustCompile(`[".]endpoint\b`)
-	// endpointName matches the flags and variables for what a server opens, unless excludedEndpointName does too.
+	// endpointName matches the flags and variables that name an endpoint which the server opens. excludedEndpointName
+	// matches the exceptions.
 	endpointName = regexp.MustCompile(
 		`(?i)[-_](port|bind-endpoint|ipc-name|shm_buffer_name)$|^ec-events-config`)
 	excludedEndpointName = regexp.MustCompile(`(?i)remote|master|proxy|\.|^SGLANG_PORT$`)
 	engineID             = regexp.MustCompile(`engine[-_]id\W+[^,}]*`)
 )
 
-// findClaims lists the line's claims. Sources: vLLM's ZmqEventPublisher, get_mooncake_bootstrap_addr and
+// findClaims fills l.Claims. Sources: vLLM's ZmqEventPublisher, get_mooncake_bootstrap_addr and
 // get_zmq_rpc_path_lookup, and SGLang's ServerArgs.
 func (l *Line) findClaims(c *Command) {
 	claimIf := func(condition bool, what, value string) {
@@ -79,15 +82,15 @@ const mooncakePort = "VLLM_MOONCAKE_BOOTSTRAP_PORT"
 func (l *Line) addDefaultEventsAddress() {
 	for _, a := range l.arguments {
 		if last := len(a.words) - 1; a.name == eventsFlag &&
-			strings.Contains(a.value(), ":") &&
-			!eventsAddress.MatchString(a.value()) {
+			strings.Contains(a.value(), ":") && !eventsAddress.MatchString(a.value()) {
 			a.words[last] = strings.Replace(a.words[last], "{", `{"endpoint":"tcp://*:5557",`, 1)
 		}
 	}
 }
 
 // withUniqueEventPorts returns the arguments of the server that begins at firstGPU on its node. The server on GPU 0
-// keeps the user's ports for KV events. The ports of the others leave room for those that ranks count up from them.
+// keeps the user's ports for KV events. The other servers get widely spaced ports, because each rank adds its index to
+// the port.
 func (l *Line) withUniqueEventPorts(firstGPU int) []lineArgument {
 	arguments := slices.Clone(l.arguments)
 	port := 25000 + 100*firstGPU

@@ -20,11 +20,11 @@ import (
 type Command struct {
 	// UnreadVariables reports that the server gets further variables, whose names are unknown.
 	UnreadVariables bool
-	// Image is that of the "docker run" which starts the server, or "".
+	// Image is the container image if "docker run" starts the server, and otherwise "".
 	Image string
-	// Version is that of the engine, such as 0.19.0, or "".
+	// Version is the engine's version, such as 0.19.0, or "".
 	Version string
-	// IsLogged reports that it comes from the engine's log, which may also give the size of the checkpoint.
+	// IsLogged reports that the command comes from the engine's log, which may also give CheckpointBytes.
 	IsLogged        bool
 	CheckpointBytes int64
 	// Resolved is a JSON object of the settings that such a log states beside its arguments.
@@ -34,9 +34,9 @@ type Command struct {
 	programWord       script.Word // the last word before the arguments
 	arguments         []Argument
 	env               map[string][]script.Word
-	exportedVariables map[string]bool // the variables that are more than a script's own
-	isPasted          bool            // it is text that the user can complete, and no container's command
-	isRestored        bool            // from a file, which has only the variables that a script sets
+	exportedVariables map[string]bool // the variables that are not local to the script
+	isPasted          bool            // from text that the user can complete, not from a container
+	isRestored        bool            // from a [Stored], which has only a launch script's variables
 	readFile          func(path string) ([]byte, error)
 
 	// [Command.FollowMounts] sets these.
@@ -44,7 +44,7 @@ type Command struct {
 	mountedFormats string // the parts of the mount's source that may state a number format
 	mountWarning   string
 
-	// flagValues holds the last value of each flag by its usual name, and that of each field of an
+	// flagValues holds the last value of each flag by its canonical name, and that of each field of an
 	// object as "flag.field". Toggles are true or false, and sizes have no suffix.
 	flagValues   map[string]string
 	unknownNames []string // flags outside the table and environment variables, without their values
@@ -52,8 +52,8 @@ type Command struct {
 
 // Argument is a flag with its values, the model, or a variable that may hold flags.
 type Argument struct {
-	// Name is the flag's usual name without dashes, and ".field" if it sets one. The model has the name
-	// of its flag even without it, and a variable has none.
+	// Name is the flag's canonical name without dashes, followed by ".field" if it sets a field. A positional model has
+	// the name of the engine's model flag. For a variable, Name is "".
 	Name  string
 	Words []script.Word // as the user wrote them
 	Value script.Word   // the first value; empty if there is none
@@ -106,13 +106,14 @@ func (c *Command) parse(args []script.Word) error {
 // Engine returns the name of the server, as in engine.backend.
 func (c *Command) Engine() string { return c.syntax.name }
 
-// Start returns the last word before the arguments, such as "serve". It is empty if an image's entry point is the server.
+// Start returns the last word before the arguments, such as "serve". If an image's entry point starts the server, that
+// is the image in "docker run", or a word without a Home in a manifest.
 func (c *Command) Start() script.Word { return c.programWord }
 
 // Arguments lists what follows "vllm serve" or its equivalent. Values may be secrets.
 func (c *Command) Arguments() []Argument { return c.arguments }
 
-// Argument returns the last argument of a name, or the zero one.
+// Argument returns the last argument with the given name, or the zero value.
 func (c *Command) Argument(name string) Argument {
 	for _, a := range slices.Backward(c.arguments) {
 		if a.Name == name {
@@ -151,8 +152,8 @@ func (c *Command) repository() string {
 	return cmp.Or(c.modelSource, strings.TrimRight(name, "/"), name)
 }
 
-// revision returns the revision of a repository, if it may hold another checkpoint than the id stands for. A
-// commit only pins a published one.
+// revision returns the value of --revision if it may select another checkpoint than the repository's id alone, and
+// otherwise "". A commit of a published model only pins the same checkpoint.
 func (c *Command) revision() string {
 	id, revision := c.repository(), c.flagValues["revision"]
 	if !hub.IsID(id) || revision == "main" || (hub.IsCommit(revision) && hub.IsPublished(id)) {
@@ -161,19 +162,17 @@ func (c *Command) revision() string {
 	return revision
 }
 
-// ModelWord returns the word that names the model. It is empty if the file of --config does.
+// ModelWord returns the word that names the model. It is empty if the model comes from the file of --config.
 func (c *Command) ModelWord() script.Word { return c.Argument(c.syntax.modelFlag).Value }
 
 // ServedName returns the name under which the server offers its model.
 func (c *Command) ServedName() string {
 	return credentials.ReplaceAllString(
-		cmp.Or(c.knownValue("served-model-name"), c.knownValue(c.syntax.modelFlag)),
-		"$1$2",
-	)
+		cmp.Or(c.knownValue("served-model-name"), c.knownValue(c.syntax.modelFlag)), "$1$2")
 }
 
-// Value returns the value of a flag by its usual name, with ${NAME} for what is unknown. The name "model"
-// is good for both engines.
+// Value returns the value of a flag by its canonical name, with ${NAME} for what is unknown. The name "model" works for
+// every engine.
 func (c *Command) Value(name string) string {
 	if name == "model" {
 		name = c.syntax.modelFlag
@@ -181,7 +180,7 @@ func (c *Command) Value(name string) string {
 	return script.Show(c.flagValues[name])
 }
 
-// knownValue returns the value of a flag, or "" if a variable holds it.
+// knownValue returns the value of a flag, or "" if the value contains an unresolved variable.
 func (c *Command) knownValue(name string) string {
 	if script.Variables(c.flagValues[name]) != nil {
 		return ""
@@ -191,7 +190,7 @@ func (c *Command) knownValue(name string) string {
 
 func (c *Command) hasModel() bool { return c.flagValues[c.syntax.modelFlag] != "" }
 
-// flagCount returns the value of the first of some flags that is a count, or else 1.
+// flagCount returns the value of the first named flag that holds a valid count, or else 1.
 func (c *Command) flagCount(names ...string) int {
 	for _, name := range names {
 		if n, err := strconv.Atoi(c.flagValues[name]); err == nil && n > 0 && n <= maxCount {
@@ -204,7 +203,9 @@ func (c *Command) flagCount(names ...string) int {
 // GPUs returns the number of GPUs that the server uses, on all its nodes.
 func (c *Command) GPUs() int {
 	gpus := c.flagCount("tensor-parallel-size", "tp-size") * c.flagCount("pipeline-parallel-size", "pp-size")
-	if c.flagValues["enable-dp-attention"] == "true" && c.flagCount("attn-dp-size") == 1 { // --tp-size counts these ranks
+
+	// With --enable-dp-attention, --tp-size already counts the GPUs of all ranks.
+	if c.flagValues["enable-dp-attention"] == "true" && c.flagCount("attn-dp-size") == 1 {
 		return gpus
 	}
 	return gpus * c.flagCount(c.syntax.replicasFlag)
@@ -233,10 +234,7 @@ func (c *Command) SplitsRanks() bool {
 // SameFlags reports whether two commands give their flags the same values, in any order.
 func (c *Command) SameFlags(other *Command) bool {
 	return maps.Equal(c.flagValues, other.flagValues) && len(c.arguments) == len(other.arguments) &&
-		slices.Equal(
-			slices.Sorted(slices.Values(c.unknownNames)),
-			slices.Sorted(slices.Values(other.unknownNames)),
-		)
+		slices.Equal(slices.Sorted(slices.Values(c.unknownNames)), slices.Sorted(slices.Values(other.unknownNames)))
 }
 
 // The roles of servers that hand KV caches over.
@@ -247,7 +245,8 @@ const (
 
 // Role returns the role that the flags give the server, or "".
 func (c *Command) Role() string {
-	mode := cmp.Or(c.flagValues["disaggregation-mode"], c.Argument("disaggregation-mode").Value.Text()) // Dynamo adds it to vLLM
+	// Dynamo adds this flag to vLLM, whose table lacks it, so its value may be only among the arguments.
+	mode := cmp.Or(c.flagValues["disaggregation-mode"], c.Argument("disaggregation-mode").Value.Text())
 	switch connector := c.transferRole(); {
 	case mode == Prefill, mode == Decode:
 		return mode
@@ -272,7 +271,7 @@ func (c *Command) Follows() bool {
 		slices.ContainsFunc([]string{"node-rank", "data-parallel-rank", "data-parallel-start-rank"}, isAboveZero)
 }
 
-// Hidden names the variables without a value that may hold further flags.
+// Hidden names the unresolved variables that may hold further flags.
 func (c *Command) Hidden() (names []string) {
 	for _, a := range c.arguments {
 		text := a.Words[0].Text()
@@ -296,8 +295,8 @@ const (
 type Gap struct {
 	Key       string
 	Subject   string   // what would have set it, such as a flag
-	Variables []string // those without a value, if they are the cause
-	Cause     string   // any other
+	Variables []string // the unresolved variables, if they are the cause
+	Cause     string   // any other cause
 	Word      script.Word
 }
 
@@ -351,7 +350,8 @@ func (c *Command) Gaps() (gaps []Gap) {
 	return gaps
 }
 
-// Signature is equal for commands that set the same keys to the same values. They may mount copies of one model.
+// Signature is equal for commands that set the same keys to the same values, even if they mount different copies of one
+// model.
 func (c *Command) Signature() string {
 	unmounted := *c
 	unmounted.modelSource = ""

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// commandBuilder is a command in the making.
+// commandBuilder turns settings into the words of a command.
 type commandBuilder struct {
 	syntax    *engineSyntax
 	words     []string
@@ -23,11 +23,12 @@ type commandBuilder struct {
 	usesStore bool // the servers use a shared store
 
 	model   string
-	missing []string // those of the notes that [commandBuilder.addMissing] added
+	missing []string // the notes that [commandBuilder.addMissing] added
 }
 
-// composeCommand is the inverse of [Parse] and [Command.Translate]. It writes the flags for settings, which are
-// JSON by key. Those without a flag stay in remaining. The syntax is nil for an engine without a table.
+// composeCommand is the inverse of [Command.Translate]. It writes the flags for settings, which are JSON values by key.
+// Settings without a flag stay in the builder's field remaining. The builder's syntax is nil if the engine is not among
+// [writableEngines].
 func composeCommand(engine string, settings map[string]json.RawMessage) *commandBuilder {
 	b := &commandBuilder{remaining: maps.Clone(settings)}
 	maps.DeleteFunc(b.remaining, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
@@ -45,7 +46,8 @@ func composeCommand(engine string, settings map[string]json.RawMessage) *command
 	return b
 }
 
-// DescribeSettings writes settings for people: the engine, the model and the GPU, then flags, and keys where there are none.
+// DescribeSettings writes settings for people: the engine, the model and the GPU, then the flags, and KEY=VALUE for
+// settings without a flag.
 func DescribeSettings(engine string, settings map[string]json.RawMessage) string {
 	original := commandBuilder{remaining: settings}
 	b := composeCommand(engine, settings)
@@ -84,7 +86,7 @@ func (b *commandBuilder) addNote(format string, args ...any) {
 	b.notes = append(b.notes, fmt.Sprintf(format, args...))
 }
 
-// addMissing adds a note without which the command starts another server than the simulated one.
+// addMissing adds a note on a way in which the command's server differs from the simulated one.
 func (b *commandBuilder) addMissing(format string, args ...any) {
 	b.addNote(format, args...)
 	b.missing = append(b.missing, fmt.Sprintf(format, args...))
@@ -98,7 +100,7 @@ func (b *commandBuilder) peek(key string) (text string) {
 	return text
 }
 
-// take is peek, and counts the setting as dealt with.
+// take returns a setting as [commandBuilder.peek] does, and removes it from the remaining settings.
 func (b *commandBuilder) take(key string) string {
 	defer delete(b.remaining, key)
 	return b.peek(key)
@@ -110,7 +112,6 @@ func (b *commandBuilder) peekCount(key string) int {
 	return max(1, n)
 }
 
-// addFlag appends a flag and its values.
 func (b *commandBuilder) addFlag(name string, values ...any) {
 	b.words = append(b.words, "--"+name)
 	for _, v := range values {
@@ -170,9 +171,7 @@ func (b *commandBuilder) writeFormats() {
 func (b *commandBuilder) writeTableFlags() {
 	for _, f := range b.syntax.flags {
 		value := b.peek(f.configKey)
-		if value == "" ||
-			(f.choices != "" &&
-				!slices.Contains(strings.Fields(f.choices+" "+f.neutralValues), value)) {
+		if value == "" || (f.choices != "" && !slices.Contains(strings.Fields(f.choices+" "+f.neutralValues), value)) {
 			continue
 		}
 
@@ -189,7 +188,7 @@ func (b *commandBuilder) writeTableFlags() {
 	}
 }
 
-// takeEPSize takes the keys of expert parallelism and returns its size on the given number of GPUs.
+// takeEPSize takes the keys of expert parallelism, and returns the EP size of a server with the given number of GPUs.
 func (b *commandBuilder) takeEPSize(gpus int) int {
 	isEnabled := b.take("latency.enable_expert_parallel") == "true"
 	if n, _ := strconv.Atoi(b.take("latency.expert_parallel_size")); n > 0 || !isEnabled {

@@ -31,7 +31,7 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 	spellings := c.syntax.spellings()
 	for _, e := range entries {
 		option := strings.ReplaceAll(fmt.Sprint("--", e.Key), "_", "-")
-		if _, known := spellings[option]; !known && e.Value == false { // as good as left out
+		if _, known := spellings[option]; !known && e.Value == false { // the same as omitting the flag
 			continue
 		}
 		if err := fromFile.applyArgs(spellings, plainWords(configEntryArgs(option, e.Value)...)); err != nil {

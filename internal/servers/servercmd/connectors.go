@@ -41,7 +41,7 @@ type kvConnector struct {
 
 func (k *kvConnector) isHandOff() bool { return slices.Contains(handOffConnectors, k.name) }
 
-// connectorsOf returns the connectors among the values of a command. A MultiConnector stands for those in it.
+// connectorsOf returns the KV connectors in a command's flag values. A MultiConnector is replaced by its members.
 func connectorsOf(values map[string]string) []kvConnector {
 	k := kvConnector{
 		values[transferFlag+".kv_connector"],
@@ -110,10 +110,10 @@ func (k *kvConnector) take(field string) string {
 	return k.extraConfig[field]
 }
 
-// takeGiB takes a field that counts bytes. It is 0 if the field is missing or no number.
+// takeGiB takes a field that counts bytes. It is 0 if the field is missing or not a number.
 func (k *kvConnector) takeGiB(field string) float64 { return positiveOrZero(k.take(field)) / (1 << 30) }
 
-// positiveOrZero returns the number in a text if it is above 0 and not absurd, and otherwise 0.
+// positiveOrZero parses a number above 0 and below 2^53. It returns 0 for any other text.
 func positiveOrZero(text string) float64 {
 	if v, err := strconv.ParseFloat(text, 64); err == nil && v > 0 && v < 1<<53 {
 		return v
@@ -155,8 +155,8 @@ type offloadTranslator struct {
 	hasHostCache, hasStore        bool // a connector has provided that tier
 }
 
-// translateOffloadVLLM translates KV offloading. A host memory's size is that of one data-parallel rank, over all its
-// GPUs.
+// translateOffloadVLLM translates KV offloading. vLLM sizes the host cache per data-parallel rank, as a total over the
+// rank's GPUs.
 func translateOffloadVLLM(t *translator, ranks float64) {
 	o := offloadTranslator{
 		translator:       t,
@@ -187,8 +187,10 @@ func translateOffloadVLLM(t *translator, ranks float64) {
 	}
 }
 
-// keepPrefixCache leaves the GPU's prefix cache on beside a cache tier. vLLM offloads without it too, but the
-// simulated tiers are filled from it. A decode pool needs none, and Mooncake's store needs it for recurrent states.
+// keepPrefixCache treats --no-enable-prefix-caching as unmodelled if the server has a cache tier. vLLM offloads even
+// without the GPU's prefix cache, but the simulated tiers are filled from that cache. The flag still applies to a
+// decode pool, which needs no prefix cache, and to Mooncake's store with a recurrent model, where vLLM needs the prefix
+// cache to offload.
 func (o *offloadTranslator) keepPrefixCache(connectors []kvConnector) {
 	hasTier := o.hasHostCache || o.hasStore
 	staysOff := slices.ContainsFunc(connectors, func(k kvConnector) bool {
@@ -214,7 +216,7 @@ func (o *offloadTranslator) resolveConnectors() []kvConnector {
 	switch backend := o.remaining[backendFlag]; {
 	case gib == 0, backend != "" && backend != "lmcache":
 		return connectors
-	case backend == "lmcache": // its server has a size of its own
+	case backend == "lmcache": // the LMCache server sets its own size
 		replacement.name = lmCacheMPConnector
 		o.take(backendFlag)
 	default:
@@ -226,10 +228,7 @@ func (o *offloadTranslator) resolveConnectors() []kvConnector {
 	}
 
 	o.flag = sizeFlag
-	return append(
-		slices.DeleteFunc(connectors, func(k kvConnector) bool { return !k.isHandOff() }),
-		replacement,
-	)
+	return append(slices.DeleteFunc(connectors, func(k kvConnector) bool { return !k.isHandOff() }), replacement)
 }
 
 // translate sets the keys of a connector, and reports whether they describe it.
@@ -239,7 +238,8 @@ func (o *offloadTranslator) translate(k *kvConnector) bool {
 		return o.addHostCache(k.takeGiB("cpu_bytes_to_use"), false) &&
 			o.translateSecondaryTiers(k.take("secondary_tiers"))
 	case simpleOffloadConnector:
-		return o.remaining[prefixCachingFlag] != "false" && o.translateSimpleOffload(k) // it turns itself off without prefix caching
+		// This connector turns itself off without prefix caching.
+		return o.remaining[prefixCachingFlag] != "false" && o.translateSimpleOffload(k)
 	case lmCacheConnector, lmCacheConnector + "Dynamic":
 		return o.translateLMCache()
 	case mooncakeStoreConnector:
@@ -251,7 +251,7 @@ func (o *offloadTranslator) translate(k *kvConnector) bool {
 	return false
 }
 
-// addHostCache gives each rank a host memory, unless it has one or the size is unknown.
+// addHostCache gives each rank a host cache. It returns false if there already is one, or if the size is unknown.
 func (o *offloadTranslator) addHostCache(gib float64, perGPU bool) bool {
 	if o.hasHostCache || gib <= 0 {
 		return false
@@ -264,7 +264,7 @@ func (o *offloadTranslator) addHostCache(gib float64, perGPU bool) bool {
 	return true
 }
 
-// addStore gives the instances a store, unless they have one.
+// addStore gives the instances a store. It returns false if they already have one.
 func (o *offloadTranslator) addStore() bool {
 	if o.hasStore {
 		return false
@@ -274,7 +274,7 @@ func (o *offloadTranslator) addStore() bool {
 	return true
 }
 
-// translateSecondaryTiers translates the list of that name. Peer tiers and a second store are unmodelled.
+// translateSecondaryTiers translates the JSON list secondary_tiers. Peer tiers and a second store are unmodelled.
 func (o *offloadTranslator) translateSecondaryTiers(list string) (modelled bool) {
 	modelled = list == "" || gjson.Parse(list).IsArray()
 	for _, tier := range gjson.Parse(list).Array() {
@@ -307,8 +307,9 @@ func (o *offloadTranslator) translateSimpleOffload(k *kvConnector) bool {
 	return true
 }
 
-// translateLMCache translates LMCache 0.5's variables. Each GPU has its own memory, and only the first one's holds a
-// latent cache, so that gains as little from the others as with a copy on each.
+// translateLMCache translates LMCache 0.5's variables, and reports whether the keys describe the cache. Each GPU has
+// its own host memory. A latent (MLA) cache is kept only in the first GPU's host memory, which gives the same capacity
+// as a copy for each GPU.
 func (o *offloadTranslator) translateLMCache() bool {
 	const defaultGiB = "5"
 	size := o.envValue("LMCACHE_MAX_LOCAL_CPU_SIZE")
@@ -323,7 +324,7 @@ func (o *offloadTranslator) translateLMCache() bool {
 			return false
 		}
 		o.Settings = slices.DeleteFunc(o.Settings, func(s Setting) bool { return s.Key == storeRateKey })
-		o.setKey(o.flag, storeRateKey, 0) // it stores inside the pass, at the rate of its loads
+		o.setKey(o.flag, storeRateKey, 0) // LMCache stores during the pass, at the rate of its loads
 	}
 
 	// Only one store is simulated, so a local disk beside a remote store is unmodelled.

@@ -14,16 +14,18 @@ var (
 	// serverVariable matches the variables that the engines and their libraries read.
 	serverVariable = regexp.MustCompile(`^(VLLM|SGL|SGLANG|NCCL|RCCL|UCX|NIXL|NVSHMEM|GLOO|MC|MOONCAKE|LMCACHE|CUDA|HIP|HSA|TORCH\w*|PYTORCH|TRITON|FLASHINFER|DG|` +
 		`OMP|HF|TRANSFORMERS|TOKENIZERS|SAFETENSORS|TIKTOKEN|RUNAI|AWS|OTEL|DO_NOT)_\w+$`)
-	// placementVariable matches those that say where a server runs.
+	// placementVariable matches the variables that say where a server runs.
 	placementVariable = regexp.MustCompile(`_VISIBLE_DEVICES$|^VLLM_(NIXL_SIDE_CHANNEL_\w+|PORT|DP_\w+)$|_HOST_IP$`)
-	// launcherVariable matches those that a launcher sets anew.
+	// launcherVariable matches the variables that a launcher sets anew.
 	launcherVariable = regexp.MustCompile(
 		`^(MODEL|HOSTS?|PORT|MASTER_(ADDR|PORT)|(\w+_)?RANK|WORLD_SIZE|ZE_AFFINITY_MASK|(LWS|DYN|DYNAMO)_\w+)$`)
-	// hubToken matches those of Hugging Face's token, which is optional: a login or a cached model does too.
+	// hubToken matches the variables for Hugging Face's token. The token is optional, because a login or a cached model
+	// works too.
 	hubToken = regexp.MustCompile(`^(HF|HUGGING_FACE_HUB)_TOKEN$`)
 )
 
-// copyEnvironment keeps the variables that configure a server, and its secrets. It names the others.
+// copyEnvironment copies the variables that configure the server, with placeholders for secrets. A note lists the
+// variables that the user must export.
 func (l *Line) copyEnvironment(c *Command) {
 	variables := c.Variables()
 	var inherited []string
@@ -48,7 +50,8 @@ func (l *Line) copyEnvironment(c *Command) {
 				l.Key = cmp.Or(l.Key, masked)
 			}
 		case !isSecret(name) && shellName.MatchString(name) && c.isForServer(name, variables[name]):
-			// The script asks its caller for the value, but other words may repeat it.
+			// A value that may be a secret must come from the script's caller. It is not recorded as a secret, so other
+			// words may still contain it.
 			if !isHarmless(name, value) {
 				masked = script.Unknown(name).Text()
 			}
@@ -67,9 +70,9 @@ func (l *Line) copyEnvironment(c *Command) {
 	}
 }
 
-// isForServer reports whether the user hands the server a variable that a new one can have too. Any library may read
-// it, as LMCache's hashes depend on PYTHONHASHSEED. Of a container's variables, those with texts often belong to its
-// cluster.
+// isForServer reports whether the user exports a variable to the server, and a new server can have it too. Any library
+// may read a variable: LMCache's hashes, for example, depend on PYTHONHASHSEED. A container's variables count only if
+// their values are harmless, because free text is often specific to the cluster.
 func (c *Command) isForServer(name string, value script.Word) bool {
 	fillsFlag := slices.ContainsFunc(c.arguments, func(a Argument) bool {
 		return script.Join(a.Words...).Holds(value) ||
@@ -83,7 +86,8 @@ func (c *Command) isForServer(name string, value script.Word) bool {
 	return c.isRestored || (c.exportedVariables[name] && isPortable && (c.isPasted || isPlain))
 }
 
-// assignment writes a variable for a script. A search path may extend itself although it is unset.
+// assignment writes NAME=VALUE for a script. If a search path refers to itself, the reference becomes ${NAME:-},
+// because the variable may be unset.
 func (l *Line) assignment(name, value string) string {
 	before, after, extends := strings.Cut(value, script.Unknown(name).Text())
 	if !extends || script.IsUnknown(value) || !matchesAny("*path ld-preload", name) {
@@ -99,7 +103,8 @@ func (l *Line) assignment(name, value string) string {
 	return name + "=" + word(before) + `"${` + name + `:-}"` + word(after)
 }
 
-// resizeLMCache returns the user's command, with another size of LMCache if it needs just that for the settings.
+// resizeLMCache returns the user's command. If flags alone cannot give it the settings, but another size of LMCache's
+// CPU cache can, it returns a copy with that size.
 func (s *Server) resizeLMCache() *Command {
 	revision, changesErr := s.Own.Changes(s.Model, s.Settings, 1)
 	revised, err := s.Own.With(revision.Changes...)
@@ -107,7 +112,6 @@ func (s *Server) resizeLMCache() *Command {
 		return s.Own
 	}
 
-	// Flags alone do not reach the settings, so try again with LMCache's variable set to the simulated size.
 	perGPU := positiveOrZero(string(s.Settings[hostSizeKey])) / float64(revised.GPUs())
 	resized := *s.Own
 	resized.env = map[string][]script.Word{}

@@ -22,14 +22,14 @@ const (
 
 // flagSpec is a row of an engine's table. A flag that is in no row counts as unmodelled.
 type flagSpec struct {
-	names string // without the leading "--", the usual one first; short forms begin with "-"
+	names string // without the leading "--", the canonical one first; short forms begin with "-"
 	kind  valueKind
-	// configKey is the configuration key that means the same. It takes the flag's value, unless the
-	// engine's combine function deals with the flag. A flag that neither takes is unmodelled.
+	// configKey is the equivalent configuration key. It gets the flag's value, unless the engine's combine function
+	// translates the flag. A flag that is translated in neither way is unmodelled.
 	configKey     string
 	inverted      bool   // the key holds the opposite of a toggle
 	choices       string // the values that configKey accepts, if the flag has others too
-	neutralValues string // values that are as good as leaving the flag out
+	neutralValues string // values that are the same as omitting the flag
 	harmless      bool   // no value changes a result
 	needsFullName bool
 }
@@ -44,7 +44,7 @@ type engineSyntax struct {
 	name      string   // the program's name, and the value of engine.backend
 	modules   []string // the modules by which python -m starts it
 	flags     []flagSpec
-	modelFlag string // the flag that the positional argument stands for
+	modelFlag string // the flag that the positional argument sets
 	// negatesToggles reports that a toggle x has the negative spelling no-x, and that enable-x and disable-x negate
 	// each other.
 	negatesToggles  bool
@@ -52,7 +52,7 @@ type engineSyntax struct {
 	variablePattern *regexp.Regexp     // matches the names of the environment variables that configure it
 	// combine translates the flags whose meaning depends on other flags or on the model.
 	combine func(*translator) error
-	compose func(*commandBuilder) // the inverse
+	compose func(*commandBuilder) // the inverse of combine
 	// combinedKeys pairs the flags and fields that combine reads with the keys that they decide.
 	combinedKeys map[string]string
 	replicasFlag string // the flag that starts independent engines
@@ -82,7 +82,7 @@ func harmlessFlags(k valueKind, names string) (rows []flagSpec) {
 	return rows
 }
 
-// requireFullNames returns rows that only their full names select.
+// requireFullNames marks rows so that no abbreviation matches them.
 func requireFullNames(rows []flagSpec) []flagSpec {
 	for i := range rows {
 		rows[i].needsFullName = true
@@ -164,8 +164,8 @@ func Synonyms() map[string]string {
 	return keyByName
 }
 
-// resolveOption returns the flags that an option may stand for: the one that is spelt so, or else all
-// that it abbreviates, as in Python's argparse.
+// resolveOption returns the flags that an option may mean: the exact match, or else all flags that the option
+// abbreviates, as in Python's argparse.
 func resolveOption(spellings map[string]flagSpelling, option string) (matches []flagSpelling) {
 	if f, ok := spellings[option]; ok {
 		return []flagSpelling{f}

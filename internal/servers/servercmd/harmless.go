@@ -21,7 +21,7 @@ const harmlessNames = `nccl-* rccl-* ucx-* nvshmem-* gloo-* omp-* cuda-* hip-* h
 	kv-connector* kv-role kv-buffer-device engine-id spec-name type protocol backends *-level *-method *-mode *-type *-dtype *-format *-policy
 	*-provider *-serde *-region *-ifname *-device *-devices *-device-name device-name *-nics *-plugins *-protocol *-service-name *-hostname *-dir *-path *-file`
 
-// freeFields matches the flags whose fields no engine defines.
+// freeFields matches the flags with free fields, which are fields that no engine defines.
 var freeFields = regexp.MustCompile(`extra-config|transfer-config|additional-config`)
 
 // isHarmless reports whether the value of a variable or field is known not to be a secret.

@@ -24,8 +24,8 @@ func ImageVersion(engine, image string) string {
 	return ""
 }
 
-// EarlierMemoryUtilization returns the default GPU memory utilization of a version, if it differs from that of the oldest rules.
-// vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.
+// EarlierMemoryUtilization returns the default GPU memory utilization of an engine version, if it differs from the
+// default of the oldest simulated version. vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.
 func EarlierMemoryUtilization(engine, version string) (utilization Setting, differs bool) {
 	if !isVLLMBefore(20, engine, version) {
 		return Setting{}, false
@@ -33,13 +33,11 @@ func EarlierMemoryUtilization(engine, version string) (utilization Setting, diff
 	return Setting{Key: "engine.gpu_memory_utilization", Value: "0.9"}, true
 }
 
-// EarlierCaching is [EarlierMemoryUtilization] for prefix caching. Before 0.28, vLLM leaves that off for a model with Mamba
-// layers (its pull request 50991). m may be nil.
+// EarlierCaching is like [EarlierMemoryUtilization] for prefix caching. Before 0.28, vLLM leaves prefix caching off for
+// a model with Mamba layers (vLLM's pull request 50991). m may be nil.
 func EarlierCaching(engine, version string, m *arch.Model) (caching Setting, differs bool) {
-	return Setting{
-		Key:   "engine.enable_prefix_caching",
-		Value: "false",
-	}, isVLLMBefore(28, engine, version) && isRecurrent(m)
+	return Setting{Key: "engine.enable_prefix_caching", Value: "false"},
+		isVLLMBefore(28, engine, version) && isRecurrent(m)
 }
 
 func isVLLMBefore(minor int, engine, version string) bool {
@@ -48,13 +46,12 @@ func isVLLMBefore(minor int, engine, version string) bool {
 }
 
 func isRecurrent(m *arch.Model) bool {
-	return m != nil &&
-		slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
+	return m != nil && slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 }
 
 var (
 	containerTool = regexp.MustCompile(`(^|/)(docker|podman|nerdctl|container)$`)
-	// imageName wants a repository or a tag, which tells an image from the program after it.
+	// imageName requires a repository or a tag, which distinguishes an image from the program after it.
 	imageName = regexp.MustCompile(`^\w[\w.-]*[/:][\w./:@${}-]+$`)
 	// Of the options of docker run, those that match runOption and not runToggle take the next word as their value.
 	runOption = regexp.MustCompile(`^(-[ditPq]*[acehlmpuvw]|--[\w-]+)$`)

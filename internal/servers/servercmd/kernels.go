@@ -16,8 +16,8 @@ const (
 	linearKey       = "latency.linear_backend"
 )
 
-// kernelFlags holds an engine's names for the flags that choose kernels.
-// mxfp8 is the value of moe for mxfp4 experts with fp8 activations.
+// kernelFlags holds an engine's names for the flags that turn CUDA graphs off (eager), limit their size (graph) and
+// choose the MoE kernel (moe). mxfp8 is the MoE flag's value for mxfp4 experts with fp8 activations.
 type kernelFlags struct{ eager, graph, moe, mxfp8 string }
 
 var kernelFlagsOf = map[string]kernelFlags{
@@ -25,7 +25,7 @@ var kernelFlagsOf = map[string]kernelFlags{
 	"sglang": {"disable-cuda-graph", "cuda-graph-max-bs-decode", "moe-runner-backend", "flashinfer_mxfp4"},
 }
 
-// moeBackends pairs both engines' names of the experts' kernels with those of [moeKey].
+// moeBackends pairs the engines' name of each MoE kernel with its value of [moeKey].
 var moeBackends = [][2]string{
 	{"flashinfer_trtllm", "trtllm"},
 	{"flashinfer_trtllm_routed", "trtllm"},
@@ -35,7 +35,8 @@ var moeBackends = [][2]string{
 	{"marlin", "marlin"},
 }
 
-// translateKernels translates the flags and variables that choose kernels. It must see --quantization.
+// translateKernels translates the flags and variables that choose kernels. It reads --quantization, so it must run
+// before [translator.translateFormats] takes that flag.
 func (t *translator) translateKernels(c *Command) {
 	names := kernelFlagsOf[c.syntax.name]
 	t.translateGraphsSGLang()
@@ -66,7 +67,8 @@ func (t *translator) translateKernels(c *Command) {
 	case c.syntax.name == "vllm":
 		t.translateMoEVariables(c, expertFormat)
 	case method == "modelopt" && expertFormat == precision.NVFP4:
-		// SGLang picks flashinfer_trtllm by the method's name, and this one is not in its list (arg_groups/overrides.py).
+		// SGLang picks flashinfer_trtllm by the method's name, and modelopt is not in its list
+		// (arg_groups/overrides.py).
 		t.Settings = append(t.Settings, Setting{"--quantization", moeKey, "cutlass"})
 	}
 }
@@ -74,13 +76,15 @@ func (t *translator) translateKernels(c *Command) {
 // mxfp4PrecisionFlag is SGLang's flag for the activations of mxfp4 experts.
 const mxfp4PrecisionFlag = "flashinfer-mxfp4-moe-precision"
 
-// maxDefaultChunkTokens is the largest of SGLang's defaults for chunked_prefill_size, and so for the graphs of prompts.
+// maxDefaultChunkTokens is the largest of SGLang's defaults for chunked_prefill_size, and so for the size of its
+// prefill CUDA graphs.
 const maxDefaultChunkTokens = 16384
 
 // translateGraphsSGLang translates SGLang's flags that turn off the CUDA graphs of prompts or of decodes alone. A
 // [graphKey] of 0 turns off both, unless [prefillGraphKey] is set.
 func (t *translator) translateGraphsSGLang() {
-	const noPrefillGraphs, prefillBackend, prefillSize, noDecodeGraphs = "disable-prefill-cuda-graph", "cuda-graph-backend-prefill", "cuda-graph-max-bs-prefill", "disable-decode-cuda-graph"
+	const noPrefillGraphs, prefillBackend, prefillSize, noDecodeGraphs = "disable-prefill-cuda-graph",
+		"cuda-graph-backend-prefill", "cuda-graph-max-bs-prefill", "disable-decode-cuda-graph"
 	switch {
 	case t.remaining["disable-cuda-graph"] != "":
 		t.take(noPrefillGraphs)
@@ -94,11 +98,8 @@ func (t *translator) translateGraphsSGLang() {
 		t.take(prefillSize)
 		t.setKey(noPrefillGraphs, prefillGraphKey, 0)
 	case t.remaining[noDecodeGraphs] != "" && t.remaining[prefillSize] == "":
-		t.Settings = append(t.Settings, Setting{
-			"--" + noDecodeGraphs,
-			prefillGraphKey,
-			strconv.Itoa(maxDefaultChunkTokens),
-		})
+		t.Settings = append(t.Settings,
+			Setting{"--" + noDecodeGraphs, prefillGraphKey, strconv.Itoa(maxDefaultChunkTokens)})
 	}
 
 	if t.remaining[noDecodeGraphs] != "" {
@@ -116,8 +117,8 @@ func (t *translator) translateMoEVariables(c *Command, expertFormat precision.Fo
 		flashInferBackend = "cutlass"
 	}
 
-	// Each variable applies to experts of one format, and selects a backend at 1, or at 0. The last row that applies
-	// wins.
+	// Each variable applies to experts of one format. The value 1 selects the backend in the field on, and 0 the one in
+	// off. The last row that applies wins.
 	for _, variable := range []struct {
 		name    string
 		format  precision.Format

@@ -70,7 +70,7 @@ func (l *Line) setKeyVariables(settings map[string]json.RawMessage) {
 	}
 }
 
-// hasVariableForKey reports whether an environment variable of the servers sets a key.
+// hasVariableForKey reports whether the line's engine has one of [keyVariables] for a key.
 func (l *Line) hasVariableForKey(key string) bool {
 	return l.syntax == sglang && slices.ContainsFunc(keyVariables, func(v flagSpec) bool { return v.configKey == key })
 }

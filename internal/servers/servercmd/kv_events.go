@@ -12,7 +12,8 @@ var eventsEnabled = map[*engineSyntax]*regexp.Regexp{
 	sglang: regexp.MustCompile(`publisher\W*zmq`),
 }
 
-// LacksKVEvents reports whether the server is a worker of Dynamo that is known not to be told to publish KV events.
+// LacksKVEvents reports whether the server is a Dynamo worker whose flags do not enable KV events. It is false if an
+// unread file or an unresolved variable may hold their configuration.
 func (c *Command) LacksKVEvents() bool {
 	hasUnreadFile := c.isRestored && c.flagValues["config"] != ""
 	if !c.IsDynamo() || eventsEnabled[c.syntax] == nil || hasUnreadFile {

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// layoutRule describes flags that work only with some layouts.
+// layoutRule describes flags that work only with some parallel layouts.
 type layoutRule struct {
-	flags         string // the first is the subject, and the others only configure it
-	valuePatterns string // patterns for the subject's value
+	flags         string // the main flag, followed by the flags that only configure it
+	valuePatterns string // the values of the main flag to which the rule applies
 	isMet         bool
 	requirement   string // what the engine refuses to start without; "" if some versions or models start anyway
 }
@@ -60,7 +60,7 @@ func (c *Command) layoutRules() []layoutRule {
 	}
 }
 
-// violatesRule reports whether the command has a rule's subject, but not its layout.
+// violatesRule reports whether the command has a rule's main flag without the layout that the flag needs.
 func (c *Command) violatesRule(rule layoutRule) bool {
 	mainFlag := strings.Fields(rule.flags)[0]
 	return !rule.isMet && c.Argument(mainFlag).Name != "" && matchesAny(rule.valuePatterns, c.flagValues[mainFlag])
@@ -68,7 +68,8 @@ func (c *Command) violatesRule(rule layoutRule) bool {
 
 var draftTP = regexp.MustCompile(`("draft_tensor_parallel_size"\s*:\s*)([2-9]|\d\d+)\b`)
 
-// fixLayoutFlags returns the changes to the flags whose rules only the original layout met, or that the engine rejects.
+// fixLayoutFlags returns the changes that fit the flags to the command's layout. Flags that violate a rule are removed
+// if the original layout met that rule, or if the engine would refuse to start.
 func (c *Command) fixLayoutFlags(originalRules []layoutRule) (changes []Change) {
 	for i, rule := range c.layoutRules() {
 		mustGo := c.violatesRule(rule) && (originalRules[i].isMet || rule.requirement != "")

@@ -22,8 +22,8 @@ const (
 	textOnlyKey  = "latency.language_model_only"
 )
 
-// contextFlags names an engine's means to change the context: the flags for its length and for fields of
-// the config.json, and the variable that lifts the model's limit.
+// contextFlags names an engine's ways to change the context. length is the flag for the context length, overrides the
+// flag for fields of config.json, and allowLongerVariable the variable that lifts the model's limit.
 type contextFlags struct{ length, overrides, allowLongerVariable string }
 
 var contextFlagsOf = map[string]contextFlags{
@@ -76,7 +76,7 @@ func (c *Command) DefaultPriority() *int32 {
 	return new(int32(n))
 }
 
-// dpEncoderFlag is SGLang's flag for the value data of encoderModeKey.
+// dpEncoderFlag is SGLang's flag for setting encoderModeKey to "data".
 const (
 	dpEncoderFlag  = "mm-enable-dp-encoder"
 	encoderModeKey = "latency.mm_encoder_tp_mode"
@@ -106,11 +106,7 @@ const (
 func (c *Command) mediaLimit(kind string) (limit *int32, ok bool) {
 	flagValue := cmp.Or(c.flagValues[mediaLimitsFlag], c.flagValues[sglangMediaLimitsFlag], "{}")
 	field := mediaLimitsFlag + "." + kind
-	count := cmp.Or(
-		c.flagValues[field+".count"],
-		c.flagValues[field],
-		gjson.Get(flagValue, kind).String(),
-	)
+	count := cmp.Or(c.flagValues[field+".count"], c.flagValues[field], gjson.Get(flagValue, kind).String())
 	for item := range strings.SplitSeq(flagValue, ",") {
 		if n, found := strings.CutPrefix(strings.TrimSpace(item), kind+"="); found {
 			count = n
@@ -137,7 +133,7 @@ func (c *Command) MaxImages() *int32 {
 	return limit
 }
 
-// takeMediaLimits takes the limits if they can be read, and reports whether they let vLLM leave its encoder out.
+// takeMediaLimits takes the media limits if they can be read, and reports whether they let vLLM omit its encoder.
 func (t *translator) takeMediaLimits(c *Command) bool {
 	if _, ok := c.mediaLimit("image"); ok {
 		t.take(sglangMediaLimitsFlag)
@@ -153,11 +149,11 @@ func (t *translator) takeMediaLimits(c *Command) bool {
 	return c.syntax.name == "vllm" && allowsNone("image") && (onlyImages || allowsNone("video"))
 }
 
-// ropeScalingFlag is the flag with which older versions of vLLM, and so many model cards, override that field.
+// ropeScalingFlag overrides rope_scaling of config.json in older versions of vLLM. Many model cards still use it.
 const ropeScalingFlag = "rope-scaling"
 
-// takeContextOverrides takes the overrides of the context, and returns its length in tokens, or 0 if that stays
-// modelContext.
+// takeContextOverrides takes the overrides of config.json that affect the context. It returns the new context length in
+// tokens, or 0 if they neither set nor scale the length.
 func (t *translator) takeContextOverrides(flag string, modelContext int) int {
 	values := map[string]string{} // values of the decoder's fields, without their path
 	for _, name := range slices.Sorted(maps.Keys(t.remaining)) {

@@ -34,9 +34,9 @@ type Server struct {
 	OtherModel bool
 }
 
-// Line is the command of a pool's servers, without what depends on their places.
+// Line is the command of a pool's servers, without the parts that depend on each server's [Place].
 type Line struct {
-	// Notes holds sentences on the line. Missing holds those on what it lacks of the simulated server.
+	// Notes holds remarks for the user. Missing holds sentences on how the line falls short of the simulated server.
 	Notes, Missing []string
 	Claims         []Claim
 
@@ -57,8 +57,8 @@ type lineArgument struct {
 	words []string // with placeholders
 }
 
-// Line returns the user's command with the changes that some settings need, or else a new command.
-// Only the notes are set if the engine has no table.
+// Line returns the user's command with the changes that the server's settings need, or else a new command. If no
+// command can be written for the engine, [Line.Starts] is false and Missing says so.
 func (v *Variables) Line(server Server) *Line {
 	builder := composeCommand(server.Engine, server.Settings)
 	line := &Line{variables: v, syntax: builder.syntax, Role: server.Role}
@@ -115,7 +115,7 @@ func (v *Variables) Line(server Server) *Line {
 // Starts reports whether there is a command.
 func (l *Line) Starts() bool { return l.syntax != nil }
 
-// Engine returns the name of the server of a line that [Line.Starts].
+// Engine returns the engine's name. It may be called only if [Line.Starts] is true.
 func (l *Line) Engine() string { return l.syntax.name }
 
 func (l *Line) addNote(format string, args ...any) {
@@ -139,7 +139,8 @@ func (l *Line) reviseUserCommand(s Server) (*Command, []string) {
 	return c, revision.Flagless
 }
 
-// portableArguments returns the arguments of another engine's command that mean the same for both.
+// portableArguments returns the arguments of another engine's command that mean the same in both engines. It lists the
+// flags that are lost in l.Missing.
 func (l *Line) portableArguments(other *Command) (portable []Argument) {
 	var dropped []string
 	for _, a := range other.arguments {
@@ -279,7 +280,7 @@ func (a lineArgument) setsFlag(flag string) bool {
 	return a.name == flag || strings.HasPrefix(a.name, flag+".")
 }
 
-// value returns the value of a flag with one value.
+// value assumes that the flag has one value, either attached with "=" or as a second word.
 func (a lineArgument) value() string {
 	last := a.words[len(a.words)-1]
 	if len(a.words) == 1 {
@@ -292,24 +293,26 @@ func (l *Line) hasFlag(flag string) bool {
 	return slices.ContainsFunc(l.arguments, func(a lineArgument) bool { return a.setsFlag(flag) })
 }
 
-// Place says where a server, or its part on one node, runs. Its texts are words of the script.
+// Place says where a server, or its part on one node, runs. The strings are written into the script as they are.
 type Place struct {
 	Host, Port string // the address that it listens on
-	// Node and Leader are the hosts of this part and of the first. Each may stand between double quotes.
+	// Node is the host of this part, and Leader the host of the server's first part. Both must be safe between double
+	// quotes.
 	Node, Leader string
 	Nodes, Rank  int
-	// SidePort is where the other pool reaches it: vLLM's side channel, or SGLang's bootstrap server.
+	// SidePort is where the other pool reaches the server: vLLM's side channel, or SGLang's bootstrap server.
 	SidePort int
-	Devices  string // "": all
-	FirstGPU int    // on its node, which tells it from the other servers there
+	Devices  string // the value of CUDA_VISIBLE_DEVICES, or "" for all GPUs
+	FirstGPU int    // its first GPU on the node, which distinguishes the servers there
 }
 
-// distributedPort is where the parts of an SGLang server meet.
+// distributedPort is the rendezvous port of an SGLang server on several nodes.
 const distributedPort = 5000
 
 const executorFlag = "distributed-executor-backend"
 
-// Spread notes what the command loses on several nodes.
+// Spread is called for servers that span several nodes. It adds a note if [Line.At] then drops the user's executor
+// backend.
 func (l *Line) Spread() {
 	if l.hasFlag(executorFlag) {
 		l.addNote("The script joins a server's nodes with --nnodes, so it leaves out your --%s.", executorFlag)
@@ -366,7 +369,8 @@ func (l *Line) At(place Place) (environment []string, command string) {
 	return environment, strings.Join(words, " ")
 }
 
-// quoteArgument writes an argument. A variable that may hold flags is split, and may be unset.
+// quoteArgument writes an argument as shell words. A variable that may hold flags becomes an unquoted ${NAME:-}, so
+// that the shell splits it and it may be unset.
 func (l *Line) quoteArgument(a lineArgument) (words []string) {
 	for _, text := range a.words {
 		if a.name != "" {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// keepOffloading deals with a command whose connectors all keep KV outside the GPU, and reports whether it is
-// one. In a pool, they are joined with the connector for hand-offs.
+// keepOffloading keeps the command's connectors if they all offload KV from the GPU, and reports whether it did. In a
+// prefill or decode pool, it joins them with handOff in a MultiConnector.
 func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
 	connectors := connectorsOf(c.flagValues)
 	isOtherKind := func(k kvConnector) bool {
@@ -34,7 +34,7 @@ func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
 	return true
 }
 
-// setConnector gives vLLM the KV connector of its role. One that the user's pool of that role has stays.
+// setConnector gives vLLM the KV connector that its role needs.
 func (l *Line) setConnector(command *Command, server Server) {
 	const nixl = "NixlConnector"
 	kvRole := map[string]string{Prefill: "kv_producer", Decode: "kv_consumer"}[server.Role]

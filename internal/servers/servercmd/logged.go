@@ -16,7 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// FromLog is [FromReport] for a log with arguments, which also has the user's model and unmodelled flags.
+// FromLog is like [FromReport] for a log that lists the server's arguments. Such a log also gives the user's model and
+// unmodelled flags.
 func FromLog(report *serverinfo.Report) (c *Command, reportedKeys []string, err error) {
 	c, reportedKeys, err = FromReport(&report.Server)
 	if err != nil && report.Log.HasDefaults {
@@ -26,11 +27,7 @@ func FromLog(report *serverinfo.Report) (c *Command, reportedKeys []string, err 
 	c.CheckpointBytes = int64(report.Log.CheckpointBytes)
 
 	arguments := gjson.Parse(report.Log.Arguments)
-	model := cmp.Or(
-		arguments.Get("model_tag").Str,
-		arguments.Get("model_path").Str,
-		arguments.Get("model").Str,
-	)
+	model := cmp.Or(arguments.Get("model_tag").Str, arguments.Get("model_path").Str, arguments.Get("model").Str)
 	words := plainWords(optionWith("--"+c.syntax.modelFlag, model)...)
 
 	// If the log lists the defaults too, start from the flags that [FromReport] has read.
@@ -55,8 +52,7 @@ func FromLog(report *serverinfo.Report) (c *Command, reportedKeys []string, err 
 	// vLLM may choose these values itself, so they need not be among the arguments.
 	for _, s := range [][2]string{{"enable_prefix_caching", "false"}, {"enforce_eager", "true"}} {
 		if value := c.Resolved.Get(s[0]); value.Raw == s[1] && arguments.Get(s[0]).Raw != s[1] {
-			words = append(words,
-				plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flagSpec{}, value)...)...)
+			words = append(words, plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flagSpec{}, value)...)...)
 		}
 	}
 
@@ -69,7 +65,8 @@ func FromLog(report *serverinfo.Report) (c *Command, reportedKeys []string, err 
 	return c, reportedKeys, c.parse(words)
 }
 
-// CheckpointDefaults returns what the logged engine took from its checkpoint, where model m would give another value.
+// CheckpointDefaults returns the settings that the logged engine took from its checkpoint, and that may differ from the
+// defaults of model m.
 func (c *Command) CheckpointDefaults(m *arch.Model) (defaults []Setting) {
 	if f, err := precision.Find(c.Resolved.Get("kv_cache_dtype").Str); err == nil {
 		defaults = append(defaults, Setting{Key: tunable.KVCache, Value: f.Name})
@@ -78,17 +75,18 @@ func (c *Command) CheckpointDefaults(m *arch.Model) (defaults []Setting) {
 		defaults = append(defaults, Setting{Key: tunable.Weights, Value: f.Name})
 	}
 	if n := c.Resolved.Get("max_model_len"); n.Int() > 0 &&
-		n.Int() < int64(m.Positions) &&
-		c.Value("max-model-len") == "" {
+		n.Int() < int64(m.Positions) && c.Value("max-model-len") == "" {
 		defaults = append(defaults, Setting{Key: tunable.MaxModelLen, Value: n.Raw})
 	}
 	return defaults
 }
 
-// notFlags are the arguments that name the model or the subcommand, and the file whose flags are among the others.
+// notFlags are the logged arguments that are not copied as flags: the model, the subcommand, and the file of --config,
+// whose flags the log lists too.
 var notFlags = strings.Fields("model model-tag model-path subparser dispatch-function config")
 
-// userSetFlags lists the unmodelled flags whose value, if there is one, is the user's or holds for any layout.
+// userSetFlags lists the unmodelled flags that are safe to copy from a log: a value, if there is one, either comes from
+// the user or is valid for any parallel layout.
 var userSetFlags = strings.Fields(`api-key admin-api-key served-model-name host port revision tokenizer tokenizer-path download-dir
 	chat-template reasoning-parser tool-call-parser ssl-keyfile ssl-certfile ssl-ca-certs ssl-keyfile-password`)
 
@@ -97,7 +95,7 @@ func IsReported(name string) bool {
 	return name != "dtype" && slices.Contains(dialect.Settings, strings.ReplaceAll(name, "-", "_"))
 }
 
-// isUserSet tells the user's unmodelled flags from the defaults in a list of all arguments.
+// isUserSet guesses whether the user set an unmodelled flag, in a log that lists the defaults too.
 func isUserSet(name string, f *flagSpec, value gjson.Result) bool {
 	switch {
 	case IsReported(name):
@@ -138,7 +136,8 @@ func loggedWords(name string, f *flagSpec, value gjson.Result) []string {
 	return optionWith("--"+name, engineIDField.ReplaceAllString(value.String(), ""))
 }
 
-// optionWith returns an option and its values, or nothing without one. A key may look like a flag.
+// optionWith returns an option and its values as words, or nil if there is no value. If a value looks like a flag, as
+// an API key may, only the first value is kept, attached with "=".
 func optionWith(option string, values ...string) []string {
 	switch {
 	case len(values) == 0 || values[0] == "":

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
 
-// Hint is a flag that may name the model of a checkpoint whose path does not.
+// Hint is a flag whose value may identify the model if the checkpoint's path does not.
 type Hint struct{ Flag, Name string }
 
 // Hints returns the served name and the tokenizer, as far as the command states them.
@@ -30,7 +30,7 @@ type Checkpoint struct {
 	Name    string
 	Default string // a word of the script; "" if the caller must set the variable
 
-	model string // tells those without a default apart
+	model string // distinguishes checkpoints that have no Default
 }
 
 // Checkpoints lists the variables for the models of all lines. Most fleets have one.
@@ -72,8 +72,8 @@ func (l *Line) addCheckpointFlags(s Server) {
 	}
 }
 
-// modelWord returns the placeholder of the variable that holds a line's checkpoint. If the user's command has its
-// own variable for that, or another use for MODEL, the model stays as it is written.
+// modelWord returns the placeholder of the variable that holds a line's checkpoint. The model stays as written if the
+// user's command takes it from a variable, or uses MODEL for something else.
 func (l *Line) modelWord(c *Command, s Server) string {
 	variables := l.variables
 	model, _ := s.checkpointAndRevision()

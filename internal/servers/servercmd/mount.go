@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-// Mount shows a container the file or folder Source at the path Target.
+// Mount makes the file or folder Source appear in a container at the path Target.
 type Mount struct{ Source, Target string }
 
 // ParseMount reads Docker's SOURCE:TARGET[:OPTIONS], or the fields of its --mount.
@@ -42,8 +42,9 @@ func (m Mount) Holds(file string) (rest string, ok bool) {
 // variableFolder matches a part of a path that holds a variable without a value.
 var variableFolder = regexp.MustCompile(`[^/]*\$[^/]*`)
 
-// FollowMounts lets the source of the innermost mount above the model's path add to [Command.Model] what that path
-// leaves open. A source whose config.json is on this machine replaces it. The arguments keep their path.
+// FollowMounts refines [Command.Model] with the source of the innermost mount that contains the model's path. If the
+// source has a config.json on this machine, it replaces the path. Otherwise the source's name may supply the model or
+// the number format. The command's arguments keep the path in the container.
 func (c *Command) FollowMounts(mounts []Mount) {
 	containerPath := c.knownValue(c.syntax.modelFlag)
 	var source, target string
@@ -82,7 +83,7 @@ func (c *Command) FollowMounts(mounts []Mount) {
 		c.modelSource = chosenName
 	}
 
-	isWarnedElsewhere := c.modelSource == source && !isExactMatch // as every loosely matched path is
+	isWarnedElsewhere := c.modelSource == source && !isExactMatch // every loosely matched path gets its own warning
 	addsUnnoticed := chosenName != containerName && !isWarnedElsewhere
 	if addsUnnoticed || containerInfo.conflictsWith(sourceInfo) {
 		c.mountWarning = fmt.Sprintf(
@@ -99,13 +100,14 @@ func isSameCheckpoint(name, other string) bool {
 		a.Positions == b.Positions && a.Weights == b.Weights
 }
 
-// MountDoubt says which checkpoint was assumed, if a mount's source adds to the model's path or contradicts it.
+// MountDoubt returns a warning that names the assumed checkpoint, if a mount's source adds to the model's path or
+// contradicts it. Otherwise it returns "".
 func (c *Command) MountDoubt() string { return c.mountWarning }
 
 // checkpointPath is what the path of a checkpoint says.
 type checkpointPath struct {
 	modelName string      // the catalogue's name of the model; "" if the path names none
-	model     *arch.Model // nil likewise
+	model     *arch.Model // nil if the path names no model
 	formats   string      // the parts of the path that may state a number format
 }
 
@@ -128,7 +130,8 @@ func parseCheckpointPath(file string) checkpointPath {
 	return p
 }
 
-// probeModelPrefix begins a name by which the catalogue reads a number format.
+// probeModelPrefix is put before a number format to look the format up, because the catalogue parses formats only as
+// suffixes of model names.
 const probeModelPrefix = "gpt2-"
 
 // isFormat reports whether a text is a number format that may end any model's name.
@@ -165,7 +168,7 @@ func statesFormat(name string) bool {
 	return modelname.Quantized(name) || strings.Contains(name, "bf16")
 }
 
-// completedBy returns the name of the checkpoint at a container's path, given the mount's source, or "".
+// completedBy returns the checkpoint's name, or "". It combines p, the path in the container, with the mount's source.
 func (p checkpointPath) completedBy(source checkpointPath) string {
 	mounted := withFormat(withFormat(source.modelName, p.format()), source.format())
 	isLost := func(word string) bool { return !slices.Contains(strings.Split(mounted, "-"), word) }
@@ -196,12 +199,10 @@ func (p checkpointPath) differsInFormat(other checkpointPath) bool {
 		m, _ := arch.Find(probeModelPrefix + format)
 		return formatFamily(m.Weights[arch.Experts])
 	}
-	return p.format() != "" &&
-		other.format() != "" &&
-		familyOf(p.format()) != familyOf(other.format())
+	return p.format() != "" && other.format() != "" && familyOf(p.format()) != familyOf(other.format())
 }
 
-// trimBeforeModel returns a path from the first folder that names a model, or else its last element.
+// trimBeforeModel drops the folders before the first one that names a model. If none does, the last element remains.
 func trimBeforeModel(file string) string {
 	for {
 		folder, rest, hasMore := strings.Cut(file, "/")

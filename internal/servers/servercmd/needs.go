@@ -23,7 +23,7 @@ func (c *Command) Meets(n deploy.LaunchRequirement) bool {
 	return value == n.Value || script.IsUnknown(value) || reachesMinimum
 }
 
-// supplyNeeds adds the variables and flags that the features need, in place of the user's if those fall short.
+// supplyNeeds adds the variables and flags that the features need. It replaces a user's value that falls short.
 func (l *Line) supplyNeeds(needs []deploy.LaunchRequirement, c *Command) {
 	for _, n := range needs {
 		switch {
@@ -40,14 +40,12 @@ func (l *Line) hasVariable(variable string) bool {
 }
 
 func (l *Line) setVariable(name, value string) {
-	l.environment = slices.DeleteFunc(l.environment, func(e [2]string) bool {
-		return e[0] == name
-	})
+	l.environment = slices.DeleteFunc(l.environment, func(e [2]string) bool { return e[0] == name })
 	l.environment = append(l.environment, [2]string{name, value})
 }
 
-// Refusal says why the engine rejects flags of the command that no key stands for, or returns "". Source:
-// SGLang's handle_pd_disaggregation and handle_cache_compatibility.
+// Refusal says why the engine would reject the command, or returns "". It checks the flags that have no configuration
+// key. Source: SGLang's handle_pd_disaggregation and handle_cache_compatibility.
 func (c *Command) Refusal() string {
 	const decodeCacheFlag = "disaggregation-decode-enable-radix-cache"
 	if c.Role() == Decode &&

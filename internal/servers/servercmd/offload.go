@@ -20,8 +20,8 @@ const (
 	perGPUKey    = cacheSection + ".l1_per_gpu"
 )
 
-// setHostCache sets one of the keys that size the host's KV cache, and clears the others. The engines'
-// own offloading stores in the background.
+// setHostCache sets one of the keys that size the host's KV cache, and clears the others. The store rate becomes
+// infinite, because the engines' own offloading stores in the background.
 func (t *translator) setHostCache(flag, key string, value float64) {
 	for _, other := range []string{"l1_blocks", "l1_gib", "l1_ratio"} {
 		if other != key {
@@ -33,7 +33,7 @@ func (t *translator) setHostCache(flag, key string, value float64) {
 }
 
 // HostGiBPerGPU returns the size of a host cache that the command states for each GPU, as LMCache's variable and
-// --hicache-size do. It is 0 for any other.
+// --hicache-size do. It is 0 for a cache that is sized in another way.
 func (c *Command) HostGiBPerGPU() float64 {
 	sizesEachGPU := func(k kvConnector) bool {
 		return strings.HasPrefix(k.name, lmCacheConnector) ||
@@ -52,7 +52,8 @@ func (c *Command) HostGiBPerGPU() float64 {
 	return 0
 }
 
-// enableSharedStore opens the section of a store. No command states its size, so the configuration asks for that.
+// enableSharedStore sets [StoreKey] to an empty section. The flags do not state the store's size, so the configuration
+// asks the user for it.
 func (t *translator) enableSharedStore(flag string) { t.setKey(flag, StoreKey, "{}") }
 
 // translateOffloadSGLang translates HiCache. --hicache-size counts 10⁹ bytes for each GPU.
@@ -89,7 +90,7 @@ func translateOffloadSGLang(t *translator, gpus float64) {
 	}
 }
 
-// takeStore reports whether the settings have a shared store. Its keys have no flags, so they stay.
+// takeStore takes [StoreKey], and sets and returns usesStore. The keys under StoreKey have no flags, so they remain.
 func (b *commandBuilder) takeStore() bool {
 	gib, perGPU := b.peek(StoreKey+".gib"), b.peek(StoreKey+".gib_per_gpu")
 	unsized := b.take(StoreKey) != "" && gib+perGPU == ""
@@ -97,7 +98,7 @@ func (b *commandBuilder) takeStore() bool {
 	return b.usesStore
 }
 
-// takeHostModes takes the keys that say how a host memory is written, and how it is divided.
+// takeHostModes takes the keys that say how a host cache is written, and how it is divided.
 func (b *commandBuilder) takeHostModes() (writesBack, perGPU bool) {
 	return b.take(hostWriteKey) == "back", b.take(perGPUKey) == "true"
 }
@@ -157,7 +158,8 @@ func (b *commandBuilder) rankSpansNodes() bool {
 
 func sizeJSON(gib float64) string { return `"cpu_bytes_to_use":` + Decimal(math.Round(gib*(1<<30))) }
 
-// offloadingJSON returns the connector that --kv-offloading-size stands for, with more members if given.
+// offloadingJSON returns the connector that is equivalent to --kv-offloading-size. more is "", or further members of
+// its extra config after a comma.
 func offloadingJSON(gib float64, more string) string {
 	return connectorJSON(offloadingConnector, "kv_both", sizeJSON(gib)+more)
 }
@@ -170,7 +172,7 @@ func connectorJSON(name, role, extra string) string {
 	return fmt.Sprintf(`{"kv_connector":%q,"kv_role":%q%s}`, name, role, extra)
 }
 
-// joinConnectors returns the value for one or several connectors.
+// joinConnectors returns the value of --kv-transfer-config, with a MultiConnector around several connectors.
 func joinConnectors(role string, connectors ...string) string {
 	if len(connectors) == 1 {
 		return connectors[0]
@@ -178,7 +180,8 @@ func joinConnectors(role string, connectors ...string) string {
 	return connectorJSON(multiConnector, role, `"connectors":[`+strings.Join(connectors, ",")+"]")
 }
 
-// composeOffloadSGLang is the inverse of [translateOffloadSGLang]. Each GPU has a host memory of its own anyway.
+// composeOffloadSGLang is the inverse of [translateOffloadSGLang]. It ignores [perGPUKey], because in SGLang each GPU
+// always has its own host cache.
 func composeOffloadSGLang(b *commandBuilder, gpus int) {
 	gb := math.Round(positiveOrZero(b.peek(hostSizeKey)) * (1 << 30) / 1e9 / float64(gpus))
 	hasStore := b.takeStore()

@@ -15,12 +15,12 @@ import (
 var otherEngine = regexp.MustCompile(
 	`\b(ollama|llama[-_.](server|cli|cpp)|lmdeploy|mlx_lm|text-(generation|embeddings)-\w+)\b`)
 
-// OtherEngineError rejects the command of such an engine.
+// OtherEngineError rejects the command of an engine that Reprise does not simulate.
 type OtherEngineError struct {
 	Engine  string
 	Model   string // "" if the command names none
-	Context *int   // nil likewise
-	// CacheTypes are those of the keys and the values in the KV cache, such as q8_0, or "".
+	Context *int   // in tokens; nil if the command states none
+	// CacheTypes holds the data type of the KV cache's keys, and then of its values, such as q8_0. Each may be "".
 	CacheTypes [2]string
 }
 

@@ -22,6 +22,7 @@ func isFlag(w script.Word) bool { return FlagForm.MatchString(w.Text()) }
 
 // applyArgs reads the arguments of the server.
 func (c *Command) applyArgs(spellings map[string]flagSpelling, args []script.Word) error {
+	// Errors locate a word by what precedes it, because the word itself may be a secret.
 	previous := "the command"
 	for len(args) > 0 {
 		numWords := 1
@@ -107,9 +108,7 @@ func (c *Command) applyFlag(
 
 	// The value is attached with "=", or else the values are the following words.
 	numWords = 1
-	values := []script.Word{
-		first.Slice(len(first.Text())-len(attached)+1, len(first.Text())),
-	}
+	values := []script.Word{first.Slice(len(first.Text())-len(attached)+1, len(first.Text()))}
 	if attached == "" {
 		values = args[1 : 1+c.arity(flag.flagSpec, args[1:])]
 		numWords += len(values)
@@ -129,12 +128,12 @@ func (c *Command) applyFlag(
 	return option, numWords, nil
 }
 
-// chooseFlag returns the flag that an option stands for. It makes up a row for an unknown one.
+// chooseFlag picks the flag that an option means from its matches. It records an unknown option in unknownNames, and
+// makes up a row for it.
 func (c *Command) chooseFlag(option string, matches []flagSpelling) (flagSpelling, error) {
 	switch {
 	case len(matches) == 1,
-		len(matches) > 1 &&
-			matches[0].configKey != "" &&
+		len(matches) > 1 && matches[0].configKey != "" &&
 			strings.HasPrefix(matches[len(matches)-1].name(), matches[0].name()):
 		return matches[0], nil // the others extend its name, and older versions lack them
 	case slices.ContainsFunc(matches, func(f flagSpelling) bool { return f.configKey != "" }):
@@ -216,17 +215,14 @@ func (c *Command) storeValue(flag flagSpelling, option, field string, values []s
 	}
 
 	if !ok {
-		return invalidValue(
-			option,
-			usererr.Words("%s", quoteValue(values[0].Text())),
-			validValues[flag.kind],
-		)
+		return invalidValue(option, usererr.Words("%s", quoteValue(values[0].Text())), validValues[flag.kind])
 	}
 	c.flagValues[name] = value
 	return nil
 }
 
-// invalidValue rejects the value of a server's flag. Programs are not told that flag, since it is none of Reprise's.
+// invalidValue rejects the value of a server's flag. The error's machine-readable flag stays empty, because the option
+// is not one of Reprise's own.
 func invalidValue(option string, value any, valid string) error {
 	return usererr.Invalid(option, value, valid).OfFlag("")
 }
@@ -256,8 +252,7 @@ func (s *engineSyntax) normalizeValue(f flagSpelling, value string) (_ string, o
 	case f.kind == kindSize && m != nil:
 		n, _ := strconv.ParseFloat(m[1], 64)
 		n *= s.sizeSuffixes[m[2]]
-		return strconv.FormatInt(int64(min(n, 1<<53)), 10),
-			s.sizeSuffixes[m[2]] > 0 && n < 1<<53
+		return strconv.FormatInt(int64(min(n, 1<<53)), 10), s.sizeSuffixes[m[2]] > 0 && n < 1<<53
 	case f.kind == kindSize, f.kind == kindInteger:
 		n, err := strconv.ParseInt(strings.ReplaceAll(value, "_", ""), 10, 54)
 		return strconv.FormatInt(n, 10), err == nil
@@ -276,7 +271,8 @@ func (c *Command) storeFields(name string, doc gjson.Result) {
 	for key, value := range doc.ForEach {
 		field := name + "." + strings.ReplaceAll(key.Str, "-", "_")
 		switch {
-		case value.IsObject() && key.Str == "text_config" && !strings.Contains(name, "."): // the decoder of a multimodal model
+		// text_config describes the decoder of a multimodal model, so it is flattened one level further.
+		case value.IsObject() && key.Str == "text_config" && !strings.Contains(name, "."):
 			c.storeFields(field, value)
 		case value.IsObject():
 			for inner, value := range value.ForEach {

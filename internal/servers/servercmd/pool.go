@@ -11,15 +11,16 @@ import (
 // Pool is a number of equal servers.
 type Pool struct {
 	Role string // Prefill, Decode or ""
-	// Commands holds those of all its leaders, branches and workers. The first stands for them.
+	// Commands holds the commands of all its leaders, script branches and workers. The first represents the pool.
 	Commands []*Command
-	// Servers counts the commands that lead a server. It is 0 for one command that says nothing of a fleet.
+	// Servers counts the commands that lead a server. It is 0 if there are only workers, and for a single pasted
+	// command, which says nothing about the fleet's size.
 	Servers int
-	// Uncounted reports that their number is not known, as in a loop of unknown length, or is 0.
+	// Uncounted reports that the number of servers is not known, as in a loop of unknown length, or is stated as 0.
 	Uncounted bool
 }
 
-// Command returns the command that stands for the pool's servers.
+// Command returns the command that represents the pool's servers.
 func (p Pool) Command() *Command { return p.Commands[0] }
 
 // ListsRanks reports whether the data-parallel ranks of a server have several addresses.
@@ -34,7 +35,8 @@ var roleFlags = []string{
 	"--disaggregation-mode", "--disaggregation-transfer-backend", "--is-prefill-worker", "--is-decode-worker",
 }
 
-// Translate is [Command.Translate], with the unmodelled flags of all commands and without those of the role.
+// Translate is like [Command.Translate] for the first command. It adds the unmodelled flags of the other commands, and
+// omits the flags that the pool's role accounts for.
 func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 	t, err := p.Command().Translate(m)
 	if err != nil {
@@ -59,7 +61,7 @@ func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 	return t, nil
 }
 
-// poolsOf groups the commands of a script by role. calls holds the call of each.
+// poolsOf groups the commands of a script by role. commands[i] was parsed from calls[i].
 func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error) {
 	var leaders, others []*Command
 	var leaderCalls []script.Call
@@ -96,7 +98,9 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 		case c.Follows() && i < 0 && len(pools) == 2: // it joins a server that the script starts by itself
 		case c.Follows() || (i >= 0 && hasSameSettings(pools[i])):
 			addToPool(&pools, c)
-		case len(pools) < 2 || !slices.ContainsFunc(pools, hasSameSettings): // a script may also start a pool's server by itself
+
+		// A branch may also start a server of one of the two pools by itself, without a role.
+		case len(pools) < 2 || !slices.ContainsFunc(pools, hasSameSettings):
 			return nil, &Error{c.programWord, errBranchesDiffer}
 		}
 	}
@@ -123,8 +127,8 @@ func addToPool(pools *[]Pool, c *Command) *Pool {
 	return p
 }
 
-// ParsePools reads a pasted command line or script, which starts one pool, or a prefill and a decode pool.
-// read returns the file that --config names. isRouter sees each call first, and those that it takes are no servers.
+// ParsePools reads a pasted command line or script, which starts one pool, or a prefill and a decode pool. read returns
+// the file that --config names. A call for which isRouter returns true is not read as a server.
 func ParsePools(text string, read func(path string) ([]byte, error), isRouter func(script.Call) bool) ([]Pool, error) {
 	calls, err := pastedCalls(text)
 	if err != nil {
@@ -136,9 +140,7 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 	}
 
 	// Sorting by the length of the role gives the order prefill, decode, none.
-	slices.SortStableFunc(pools, func(a, b Pool) int {
-		return len(b.Role) - len(a.Role)
-	})
+	slices.SortStableFunc(pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) })
 	switch {
 	case len(pools) == 0 && yamlLine.MatchString(text):
 		return nil, ErrYAML

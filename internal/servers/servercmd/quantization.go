@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// formatByMethod maps the methods of both engines that imply a number format to it.
+// formatByMethod gives the number format that a quantization method of either engine implies.
 var formatByMethod = map[string]precision.Format{
 	"fp8": precision.FP8, "fp8_per_tensor": precision.FP8,
 	"fp8_per_channel": precision.FP8, "fbgemm_fp8": precision.FP8,
@@ -20,8 +20,8 @@ var formatByMethod = map[string]precision.Format{
 	"petit_nvfp4": precision.NVFP4, "mxfp4": precision.MXFP4,
 }
 
-// loaderMethods are the methods that read the format from a quantized checkpoint. moe_wna16 does too, but it
-// forces a slow kernel of which there is no table, so it counts as unmodelled.
+// loaderMethods are the methods that read the format from a quantized checkpoint. moe_wna16 does too, but it forces a
+// slow kernel that has no timing table, so it counts as unmodelled.
 var loaderMethods = []string{
 	"compressed-tensors", "modelopt", "modelopt_mixed", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8",
 }
@@ -34,7 +34,7 @@ func formatFamily(f precision.Format) string {
 
 func isQuantized(f precision.Format) bool { return f.Bytes < 2 }
 
-// hasFP4Experts reports whether a method is that of an fp8 checkpoint whose experts are in mxfp4, as DeepSeek V4's are.
+// hasFP4Experts reports whether method is fp8, and m is an fp8 checkpoint with mxfp4 experts, such as DeepSeek V4.
 func hasFP4Experts(m *arch.Model, method string) bool {
 	return method == "fp8" &&
 		formatFamily(m.Weights[arch.Experts]) == "mxfp4" &&
@@ -51,8 +51,8 @@ func int4Tool(name string) string {
 	return ""
 }
 
-// NamedWeights returns the last number format in the path of the command's checkpoint or its mount, if it is smaller
-// than that of m, a model of the catalogue or nil. Otherwise it returns "".
+// NamedWeights returns the last number format in the path of the command's checkpoint or its mount that is smaller than
+// the weight format of m, a model of the catalogue. It returns "" if there is none, or if m is nil.
 func (c *Command) NamedWeights(m *arch.Model) string {
 	if m == nil {
 		return ""
@@ -67,12 +67,10 @@ func (c *Command) NamedWeights(m *arch.Model) string {
 	return ""
 }
 
-// formatCandidates lists the words of a path, each after its pair with the word before it, that may state the format of
-// the weights. The last comes first, and none that stands before a format of 16 bits counts.
+// formatCandidates lists the parts of a path that may state the format of the weights, from last to first. Each word
+// gives two candidates: "PREVIOUS-WORD" and then "WORD". A 16-bit format ends the list.
 func formatCandidates(file string) (candidates []string) {
-	words := strings.FieldsFunc(strings.ToLower(file), func(r rune) bool {
-		return strings.ContainsRune("/-_.", r)
-	})
+	words := strings.FieldsFunc(strings.ToLower(file), func(r rune) bool { return strings.ContainsRune("/-_.", r) })
 	words = slices.Insert(words, 0, "")
 	for i := len(words) - 1; i > 0; i-- {
 		if unquantized := words[i] == "bf16" || words[i] == "fp16"; unquantized {
@@ -87,9 +85,9 @@ func formatCandidates(file string) (candidates []string) {
 
 // Contradicts reports whether the server cannot bring a checkpoint into the format of its --quantization.
 //
-// Both engines reject a method that differs from that of a quantized checkpoint, unless the checkpoint's
-// overrides it (ModelConfig._verify_quantization). Only SGLang converts fp8 to nvfp4. On an unquantized
-// checkpoint, a method that reads its scales from there finds no config (get_quant_config).
+// Both engines reject a method that differs from a quantized checkpoint's method, unless the checkpoint's method
+// overrides it (ModelConfig._verify_quantization). Only SGLang converts fp8 to nvfp4. A method that reads its scales
+// from the checkpoint finds no config in an unquantized one (get_quant_config).
 func (c *Command) Contradicts(m *arch.Model) bool {
 	method := c.Value("quantization")
 	stored := m.Weights[arch.Experts]
@@ -117,9 +115,9 @@ func (c *Command) Contradicts(m *arch.Model) bool {
 	return formatFamily(requested) != formatFamily(stored)
 }
 
-// NeedsCheckpoint reports whether weights in a format take another checkpoint than one that is stored so.
-// The only conversion at load time on which all versions of the engines agree is from 16 bits to fp8
-// (vLLM's "Online Quantization", SGLang's "Quantization"). A list of formats always takes one.
+// NeedsCheckpoint reports whether a checkpoint in the stored format must be replaced to serve the format that weights
+// names. The only conversion at load time on which all versions of the engines agree is from 16 bits to fp8 (vLLM's
+// "Online Quantization", SGLang's "Quantization"). A list of formats always needs another checkpoint.
 func NeedsCheckpoint(stored precision.Format, weights string) bool {
 	wanted, err := precision.Find(weights)
 	switch {

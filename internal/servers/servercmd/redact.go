@@ -9,18 +9,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
 
-// hiddenValue stands for a secret in a text for people. No secret changes a simulation.
+// hiddenValue replaces a secret in a text for people. No secret changes a simulation.
 const hiddenValue = "HIDDEN"
 
 var (
-	// commentStart matches the start of a comment, in which anything may stand.
+	// commentStart matches the start of a shell comment, which may hold a secret in any form.
 	commentStart = regexp.MustCompile(`(?m)(?:^|\s)#(?:[^!]|$)`)
 	// valueName matches a flag or a variable and what separates it from its value.
 	valueName = regexp.MustCompile(`(?:--([A-Za-z][\w.-]*)(?:=|(?:\s|\\\n)+)|\b([A-Za-z_]\w*)=)["']?`)
 )
 
-// WithoutSecrets returns a pasted command line or script with a word in place of each secret, and
-// otherwise as it was written. ok is false if it cannot be sure of that.
+// WithoutSecrets returns a pasted command line or script with each secret replaced by HIDDEN, and otherwise as it was
+// written. ok is false if a secret may remain, or if other text might change.
 func WithoutSecrets(text string) (redacted string, ok bool) {
 	calls, err := script.Read(text)
 	if err != nil || commentStart.MatchString(text) {
@@ -80,7 +80,8 @@ func (v *Variables) findSecrets(call script.Call) {
 	}
 }
 
-// hasSecret reports whether a text has a secret where no call uses it, as within the argument of ssh.
+// hasSecret reports whether the raw text seems to hold a secret. It catches secrets that [Variables.findSecrets]
+// misses, such as one within the argument of ssh.
 func hasSecret(text string) bool {
 	for _, m := range valueName.FindAllStringSubmatchIndex(text, -1) {
 		name := text[max(m[2], m[4]):max(m[3], m[5])]

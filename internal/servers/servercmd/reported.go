@@ -27,8 +27,8 @@ var reportedNames = map[string]string{
 
 var releaseForm = regexp.MustCompile(`^\d{1,4}\.\d{1,4}(\.\d{1,4})?`)
 
-// FromReport returns the command that starts a server as it reports itself, and the keys of which the report speaks,
-// if only by a default. An unknown engine is read by vLLM's names.
+// FromReport reconstructs a server's command from the settings that the server reports. reportedKeys lists the keys
+// that the report covers, even with a default value. An unknown engine is read with vLLM's flag names.
 func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) {
 	c = &Command{syntax: cmp.Or(syntaxOf(s.Engine), vllm), isPasted: true, readFile: noFile}
 	c.Version = releaseForm.FindString(strings.TrimPrefix(s.Version, "v"))
@@ -52,7 +52,7 @@ func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) 
 		}
 
 		switch {
-		case flag.name() == c.syntax.modelFlag && !hub.IsID(value): // a report chooses no files to read
+		case flag.name() == c.syntax.modelFlag && !hub.IsID(value): // a report must not make Reprise read local files
 		case slices.Contains(strings.Fields(flag.neutralValues), value) && !IsSpeculativeFlag(name):
 		case flag.kind != kindToggle || !isBoolText(value):
 			words = append(words, "--"+name, value)

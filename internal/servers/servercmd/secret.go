@@ -12,18 +12,19 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
-// Variables stands between the user's words and a script. It replaces secrets, and values that only the
-// user's own environment knows, by variables that the script's caller sets. All else stays text.
+// Variables rewrites the user's words for a launch script. It replaces secrets, and values that only the user's own
+// environment knows, by variables that the script's caller sets. Everything else stays literal text.
 type Variables struct {
 	secrets     []Variable
-	usedNames   []string // with repeats
+	usedNames   []string // the variables that [Variables.Word] has written, with repeats
 	checkpoints []Checkpoint
 
-	assignedNames  map[string]map[string]string // the secrets' variables, by their name without a number and then by their value
-	secretReplacer *strings.Replacer            // replaces the secrets' values; nil after a new secret
+	// assignedNames holds the variable of each secret, by the variable's name without a number and then by the secret.
+	assignedNames  map[string]map[string]string
+	secretReplacer *strings.Replacer // replaces the secrets' values; nil after a new secret
 }
 
-// Variable is a value that a script does not hold.
+// Variable is a variable that the caller of a script must set.
 type Variable struct {
 	Name string
 	For  string // the flag or variable whose value it is, or is part of
@@ -31,7 +32,8 @@ type Variable struct {
 	value string // the secret
 }
 
-// Required lists the variables that the quoted words refer to, other than [Variables.Checkpoints].
+// Required lists the variables that the results of [Variables.Word] refer to, other than HOME and
+// [Variables.Checkpoints].
 func (v *Variables) Required() (list []Variable) {
 	originByName := map[string]string{}
 	for _, secret := range slices.Backward(v.secrets) {
@@ -61,9 +63,7 @@ var (
 // variableName returns API_KEY for api-key and for apiKey.
 func variableName(name string) string {
 	name = strings.ToUpper(strings.Trim(
-		separators.ReplaceAllString(camelCase.ReplaceAllString(name, "${1}_$2"), "_"),
-		"_",
-	))
+		separators.ReplaceAllString(camelCase.ReplaceAllString(name, "${1}_$2"), "_"), "_"))
 	if !shellName.MatchString(name) {
 		return "VALUE_" + name
 	}
@@ -73,8 +73,8 @@ func variableName(name string) string {
 // isSecret reports whether the name of a flag, variable or field says that its value is a secret.
 func isSecret(name string) bool { return secretPart.MatchString(variableName(name)) }
 
-// placeholderFor returns the placeholder ([script.Unknown]) of the variable that stands for a value. Other values of
-// the same name get numbers.
+// placeholderFor records value as a secret, and returns the placeholder ([script.Unknown]) of its variable. Further
+// values under the same name get NAME_2, NAME_3 and so on. origin becomes [Variable.For].
 func (v *Variables) placeholderFor(name, origin, value string) string {
 	name = variableName(name)
 	if v.assignedNames == nil {
@@ -96,8 +96,8 @@ func (v *Variables) placeholderFor(name, origin, value string) string {
 	return script.Unknown(namesakes[value]).Text()
 }
 
-// Hide returns the value of a flag or a variable with placeholders for its secrets. meaning is its
-// name as the user writes it.
+// Hide returns the value of a flag or a variable with placeholders for its secrets. origin is the name of that flag or
+// variable as the user writes it.
 func (v *Variables) Hide(origin, value string) string {
 	names := script.Variables(value)
 	switch computed := slices.ContainsFunc(names, func(name string) bool { return !shellName.MatchString(name) }); {
@@ -123,7 +123,7 @@ func (v *Variables) Hide(origin, value string) string {
 var secretToken = regexp.MustCompile(`(\bBearer +)[\w.~+/=-]+|` +
 	`(^|[^\w./-])(?:hf_[A-Za-z0-9]{20,}|(?:sk-|gh[opsu]_|github_pat_|glpat-|nvapi-)[\w-]{20,}|eyJ[\w-]+\.[\w-]+\.[\w-]+)`)
 
-// hideTokens hides the secrets in a text that their form gives away.
+// hideTokens hides the secrets that [secretToken] recognizes by their form.
 func (v *Variables) hideTokens(origin, text string) string {
 	var out strings.Builder
 	last := 0
@@ -135,8 +135,7 @@ func (v *Variables) hideTokens(origin, text string) string {
 		case to-from == len(text):
 			return v.placeholderFor(origin, origin, text)
 		}
-		out.WriteString(text[last:from] +
-			v.placeholderFor(origin+"_token", "a token in "+origin, text[from:to]))
+		out.WriteString(text[last:from] + v.placeholderFor(origin+"_token", "a token in "+origin, text[from:to]))
 		last = to
 	}
 	return out.String() + text[last:]
@@ -149,7 +148,7 @@ var (
 	fieldStart = regexp.MustCompile(`([A-Za-z_][\w.-]*)\\*["']?\s*[:=]\s*`)
 	// fieldValue matches such a value, and captures what its quotes hold.
 	fieldValue = regexp.MustCompile(`(?s)^(?:"((?:\\.|[^"\\])*)|\\"(.*?)\\"|'([^']*)|([^,;}"]*))`)
-	// noSecret matches values that are too short for one, such as that of num_key_value_heads.
+	// noSecret matches values that are too short to be a secret, such as the value of num_key_value_heads.
 	noSecret = regexp.MustCompile(`^(?:true|false|null|\d{0,3})$`)
 )
 
@@ -173,7 +172,9 @@ func (v *Variables) hideFields(origin, text string) string {
 
 		from, to := valueSpan(text)
 		value := text[from:to]
-		if isFree && !isSecret(field) && (isHarmless(field, value) || strings.HasPrefix(value, "{")) { // an object in a string has fields too
+
+		// A string may hold an object, whose fields are then checked one by one.
+		if isFree && !isSecret(field) && (isHarmless(field, value) || strings.HasPrefix(value, "{")) {
 			continue
 		}
 
@@ -207,7 +208,7 @@ func valueSpan(text string) (from, to int) {
 // be part of them by chance.
 const minRepeatedSecretLen = 8
 
-// hideRepeated hides the known secrets in a text that no name marks as secret.
+// hideRepeated hides the secrets found so far wherever a text repeats them; see [minRepeatedSecretLen].
 func (v *Variables) hideRepeated(text string) string {
 	if v.secretReplacer == nil {
 		longestFirst := slices.SortedStableFunc(slices.Values(v.secrets), func(a, b Variable) int {

@@ -46,7 +46,7 @@ var sglang = &engineSyntax{
 	flags: slices.Concat([]flagSpec{
 		{names: "model-path model", configKey: "latency.model_name"},
 		{names: "quantization", configKey: "latency.weights", neutralValues: "unquant"},
-		{names: "attention-backend"}, // that of AITER takes memory
+		{names: "attention-backend"}, // the AITER backend takes memory
 		{names: "disable-cuda-graph", kind: kindToggle, neutralValues: "false"},
 		{names: "disable-decode-cuda-graph", kind: kindToggle, neutralValues: "false"},
 		{names: "disable-prefill-cuda-graph disable-piecewise-cuda-graph", kind: kindToggle, neutralValues: "false"},
@@ -219,7 +219,7 @@ func combineSGLang(t *translator) error {
 	ranks := sizes[3]
 
 	t.take("dp-size")
-	if t.take("enable-dp-attention") != "" && ranks == 1 { // the spelling of 0.5
+	if t.take("enable-dp-attention") != "" && ranks == 1 { // the flags of version 0.5
 		t.setKey("dp-size", "engine.dp_size", replicas)
 		ranks, replicas = replicas, 1
 	}
@@ -293,7 +293,8 @@ func translateAllToAllSGLang(t *translator, gpus, ranks int) {
 	}
 }
 
-// cachePolicies look at the radix cache. Without one, SGLang runs fcfs in their place (SchedulePlanner).
+// cachePolicies are the schedule policies that need the radix cache. Without it, SGLang runs fcfs instead
+// (SchedulePlanner).
 var cachePolicies = []string{"lpm", "dfs-weight", "hrrn", "shortest-prefill-first"}
 
 // adjustSchedulerSGLang applies the adjustments that SGLang makes to its scheduler's arguments.
@@ -304,8 +305,7 @@ func adjustSchedulerSGLang(t *translator, ranks, stages int) {
 
 	// The budget of a prefill batch grows to hold one rank's chunk.
 	const defaultPrefillTokens = 16384
-	if chunk := int(t.peekNumber("chunked-prefill-size", 0)) / ranks; chunk >
-		int(t.peekNumber("max-prefill-tokens", defaultPrefillTokens)) {
+	if chunk := int(t.peekNumber("chunked-prefill-size", 0)) / ranks; chunk > int(t.peekNumber("max-prefill-tokens", defaultPrefillTokens)) {
 		t.setKey("max-prefill-tokens", "engine.sglang.max_prefill_tokens", chunk)
 	}
 

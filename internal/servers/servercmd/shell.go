@@ -73,15 +73,13 @@ func pastedCalls(text string) (calls []script.Call, err error) {
 // nonLaunchers are programs whose arguments may name a server without starting it.
 var nonLaunchers = []string{"pgrep", "pkill", "killall", "grep", "which", "type", "hash", "pip", "pip3"}
 
-// findServerStart returns the server that a command starts and the index of its first argument, or nil.
-// Whatever comes before, such as python, nohup or docker run, is skipped.
+// findServerStart returns the syntax of the engine that a command starts, or nil, and the index of the engine's first
+// argument. Whatever comes before, such as python, nohup or docker run, is skipped.
 func findServerStart(words []script.Word) (*engineSyntax, int) {
 	for i, w := range words {
 		for _, s := range writableEngines {
 			switch {
-			case path.Base(w.Text()) == s.name &&
-				i+1 < len(words) &&
-				words[i+1].Text() == "serve":
+			case path.Base(w.Text()) == s.name && i+1 < len(words) && words[i+1].Text() == "serve":
 				return s, i + 2
 			case slices.Contains(s.modules, strings.TrimPrefix(w.Text(), "-m")):
 				return s, i + 1
@@ -182,5 +180,5 @@ func poolsInCalls(calls []script.Call, template Command, isRouter func(script.Ca
 	return poolsOf(commands, serverCalls)
 }
 
-// maxCommands is more than fit into a script without a loop.
+// maxCommands limits the servers of a script. Only a loop can exceed it.
 const maxCommands = 2048

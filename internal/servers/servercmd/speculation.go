@@ -10,24 +10,23 @@ import (
 	"strings"
 )
 
-// blockDrafts holds the usual number of drafts of the methods that draft a block at once. The engines read
-// it from the draft's checkpoint; these are SGLang's fallbacks (arg_groups/speculative_hook.py).
+// blockDrafts holds the usual number of draft tokens for the methods that draft a block at once. The engines read the
+// number from the draft's checkpoint; these are SGLang's fallbacks (arg_groups/speculative_hook.py).
 var blockDrafts = map[string]float64{"dflash": 15, "dspark": 7}
 
-// enableSpeculation turns speculative decoding on.
 func (t *translator) enableSpeculation(flag, method string, drafts int) {
 	t.setKey(flag, "engine.speculative.method", method)
 	t.setKey(flag, "engine.speculative.num_speculative_tokens", drafts)
 }
 
-// setAcceptance sets the probability of each draft, given the earlier ones.
+// setAcceptance sets the probability that each draft token is accepted, given that the earlier ones were.
 func (t *translator) setAcceptance(flag string, rates []float64) {
 	text, _ := json.Marshal(rates) // they are finite
 	t.setKey(flag, "engine.speculative.acceptance", string(text))
 }
 
-// minVarianceRates returns the rates that yield a mean number of tokens from a verification with the least
-// variance, as both engines' synthetic acceptance does. It returns nil if no rates do.
+// minVarianceRates returns the acceptance rates that yield meanLength tokens per verification with the least variance,
+// as both engines' synthetic acceptance does. It returns nil if no rates give that mean.
 func minVarianceRates(meanLength float64, drafts int) (rates []float64) {
 	if meanLength < 1 || meanLength > float64(drafts+1) || drafts > maxCount {
 		return nil
@@ -68,15 +67,16 @@ func translateDraftsVLLM(t *translator) {
 		t.take(specConfigPrefix + field)
 	}
 
-	if t.take(specConfigPrefix+"rejection_sample_method") == "synthetic" { // the others only change the acceptance, which is assumed
+	// The other methods only change the acceptance rate, which the simulation assumes anyway.
+	if t.take(specConfigPrefix+"rejection_sample_method") == "synthetic" {
 		translateAcceptanceVLLM(t, drafts)
 	}
 }
 
 // translateAcceptanceVLLM translates synthetic acceptance, whose rates are not conditional on the earlier drafts.
 func translateAcceptanceVLLM(t *translator, drafts int) {
-	const lengthField, ratesField = specConfigPrefix +
-		"synthetic_acceptance_length", specConfigPrefix + "synthetic_acceptance_rates"
+	const lengthField, ratesField = specConfigPrefix + "synthetic_acceptance_length",
+		specConfigPrefix + "synthetic_acceptance_rates"
 	rates := minVarianceRates(t.peekNumber(lengthField, 0), drafts)
 	if rates == nil && json.Unmarshal([]byte(t.remaining[ratesField]), &rates) == nil {
 		for i := len(rates) - 1; i > 0; i-- {
@@ -93,7 +93,7 @@ func translateAcceptanceVLLM(t *translator, drafts int) {
 	}
 }
 
-// translateDraftsSGLang translates speculative decoding. A tree of drafts is taken for a chain of its depth.
+// translateDraftsSGLang translates speculative decoding. A tree of drafts counts as a chain of the same depth.
 func translateDraftsSGLang(t *translator) {
 	methods := map[string]string{
 		"EAGLE":  "eagle",
@@ -134,7 +134,7 @@ func translateDraftsSGLang(t *translator) {
 	}
 }
 
-// translateAcceptanceSGLang translates simulated acceptance.
+// translateAcceptanceSGLang translates the variables by which SGLang forces a mean acceptance length.
 func translateAcceptanceSGLang(t *translator, drafts int) {
 	const length, method = "SGLANG_SIMULATE_ACC_LEN", "SGLANG_SIMULATE_ACC_METHOD"
 	mean, _ := strconv.ParseFloat(t.envValue(length), 64)
@@ -147,7 +147,8 @@ func translateAcceptanceSGLang(t *translator, drafts int) {
 
 const draftModelPlaceholder = "DRAFT_MODEL"
 
-// takeSpeculation takes the keys of speculative decoding. model stands for the draft's checkpoint, if it has its own.
+// takeSpeculation takes the keys of speculative decoding. model is [draftModelPlaceholder] if the method needs a
+// separate draft checkpoint, and otherwise "".
 func (b *commandBuilder) takeSpeculation() (method, model string, tokens int) {
 	tokens = b.peekCount("engine.speculative.num_speculative_tokens")
 	b.take("engine.speculative.num_speculative_tokens")

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// Stored is a command as a file keeps it: with the words that a script would get. A secret is written as ${NAME},
-// and a dollar sign twice.
+// Stored is the JSON form of a command, with the words that a launch script would get. A secret is written as ${NAME},
+// and a literal dollar sign as $$.
 type Stored struct {
 	Program         string            `json:"program"`
 	Engine          string            `json:"engine"`

@@ -49,8 +49,8 @@ type translator struct {
 	env map[string][]script.Word
 }
 
-// Translate returns the settings that a command stands for. m is the model that it will run, or nil
-// if that is unknown.
+// Translate returns the configuration settings that are equivalent to the command. m is the model that the command will
+// run, or nil if it is unknown.
 func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	t := &translator{
 		Translation: Translation{Replicas: 1, Unmodelled: slices.Clone(c.unknownNames)},
@@ -114,7 +114,7 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	return &t.Translation, nil
 }
 
-// setKey translates a flag to a key.
+// setKey adds a setting that comes from a flag, and counts the flag as translated.
 func (t *translator) setKey(flag, key string, value any) {
 	delete(t.remaining, flag)
 	t.Settings = append(t.Settings, Setting{"--" + flag, key, fmt.Sprint(value)})
@@ -126,7 +126,7 @@ func (t *translator) take(name string) string {
 	return t.remaining[name]
 }
 
-// peekNumber returns the numeric value of a flag, or fallback if it is not given or is no number.
+// peekNumber returns the numeric value of a flag, or fallback if it is not given or is not a number.
 func (t *translator) peekNumber(name string, fallback float64) float64 {
 	v, err := strconv.ParseFloat(t.remaining[name], 64)
 	if err != nil || !(math.Abs(v) < 1<<53) {
@@ -143,11 +143,8 @@ func (t *translator) peekCounts(names ...string) (counts []int, err error) {
 	for _, name := range names {
 		n := t.peekNumber(name, 1)
 		if n < 1 || n > maxCount {
-			return nil, invalidValue(
-				"--"+name,
-				usererr.Words("%s", t.remaining[name]),
-				"from 1 to "+human.Count(maxCount),
-			)
+			return nil, invalidValue("--"+name, usererr.Words("%s", t.remaining[name]),
+				"from 1 to "+human.Count(maxCount))
 		}
 		counts = append(counts, int(n))
 	}
@@ -178,7 +175,7 @@ func (t *translator) translateFormats() {
 	method := t.take("quantization")
 	switch f, known := formatByMethod[method]; {
 	case method == "":
-	case f == precision.W8A8 && stored == precision.INT8: // a name that ends in INT8 does not tell the activations
+	case f == precision.W8A8 && stored == precision.INT8: // the name INT8 says nothing about the activations
 		t.setKey("quantization", "latency.weights", f.Name)
 	case int4Tool(method) != "" && stored == precision.INT8: // the method has no width of its own
 	case known && math.Abs(f.Bytes-stored.Bytes) < 0.25,

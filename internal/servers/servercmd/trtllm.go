@@ -60,9 +60,7 @@ var trtllm = &engineSyntax{
 
 // findTRTLLMStart is [findServerStart] for trtllm-serve, whose subcommand serve is optional.
 func findTRTLLMStart(words []script.Word) (*engineSyntax, int) {
-	i := slices.IndexFunc(words, func(w script.Word) bool {
-		return path.Base(w.Text()) == "trtllm-serve"
-	})
+	i := slices.IndexFunc(words, func(w script.Word) bool { return path.Base(w.Text()) == "trtllm-serve" })
 	switch {
 	case i < 0:
 		return nil, 0
@@ -110,10 +108,11 @@ func addDefaultsTRTLLM(t *translator) {
 	}
 }
 
-// TRTLLMLargestGraph is the default of CudaGraphConfig, in requests. That default pads no batch.
+// TRTLLMLargestGraph is the largest batch with a CUDA graph under the default CudaGraphConfig, in requests. That
+// configuration pads no batch.
 const TRTLLMLargestGraph = 128
 
-// UnreadOptions reports whether the command has options, in a file or by their paths, that may replace
+// UnreadOptions reports whether a TensorRT-LLM command has options, in a file or in --set, that may replace
 // [Translation.Defaults].
 func (c *Command) UnreadOptions() bool {
 	return c.syntax == trtllm && slices.ContainsFunc(c.unknownNames, holdsOptions)
@@ -123,7 +122,8 @@ func holdsOptions(flag string) bool {
 	return flag == "--config" || flag == "--extra-llm-api-options" || flag == "--set"
 }
 
-// spellAsTyped gives the flags of a translation the user's spelling. trtllm-serve does not take dashes for underscores.
+// spellAsTyped renames the flags of a translation to what the user typed, because trtllm-serve does not accept dashes
+// in place of underscores.
 func (t *translator) spellAsTyped(c *Command) {
 	typed := func(option string) string {
 		if a := c.Argument(strings.TrimPrefix(option, "--")); a.Name != "" && a.IsFlag() {
@@ -146,7 +146,8 @@ var errDisaggregated = usererr.New("trtllm-serve disaggregated is not supported"
 // TRTLLMProgram matches the programs that serve with TensorRT-LLM.
 var TRTLLMProgram = regexp.MustCompile(`\b(dynamo\.trtllm|trtllm-serve)\b`)
 
-// ErrUnreadTRTLLM rejects such a program where only vLLM and SGLang are read: in a manifest, or as a worker of Dynamo.
+// ErrUnreadTRTLLM rejects a TensorRT-LLM server where only vLLM and SGLang are read: in a manifest, or as a worker of
+// Dynamo.
 var ErrUnreadTRTLLM = usererr.New(
 	"the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command").
 	Remedy("Describe them with --engine trtllm, --model, --tp and --instances instead.")

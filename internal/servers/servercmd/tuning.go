@@ -8,17 +8,17 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
 
-// The lists below sort the flags and variables that set no key. They hold patterns of [path.Match] for
-// names in lower case with dashes, and the first list that matches decides. A name in no list may change
-// capacity or scheduling, and so is named.
+// The lists below classify the flags and variables that set no key. They hold patterns of [path.Match] for names in
+// lower case with dashes, and the first list that matches decides. A name in no list may change capacity or scheduling,
+// and so is reported as unmodelled.
 const (
-	// significantNames look like those of the later lists, but change memory, scheduling or the work of a pass.
+	// significantNames resemble the names in the later lists, but change memory, scheduling or the work of a pass.
 	significantNames = `*-cache-dtype *-ssm-dtype *indexer-dtype *fp4-indexer* *offload* *-cache-backend *-storage-backend *-linker-backend
 		moe-a2a-backend all2all-backend speculative-moe-a2a-backend elastic-ep-backend disaggregation-*-backup
 		*-memory-profiler-* *-simulat* *-online-compress *-swa-* *-radix-* *-unified-cache-*
 		*-req-waiting-timeout *-req-running-timeout *-dp-chunk-size *-max-dispatch-tokens-* *-max-tokens-per-rank`
 
-	// inertNames change no result of a running server: its start, health checks, reports and wire formats.
+	// inertNames change no result. They concern a server's start, health checks, reports and wire formats.
 	inertNames = `*-timeout *-timeout-* *-heartbeat-* *-health-* *-warmup* *-prewarm* *-precompile pre-warm-* *-check
 		*-port *-ib-device *-cmd *-args *-pid *-python *-version *-thinking *-reasoning-effort *-bootstrap-room
 		weight-loader-* *-weight-load-mode enable-ep-weight-filter shuffle-safetensors-files model-checksum delete-ckpt-* modelexpress-*
@@ -46,7 +46,7 @@ func matchesAny(patterns, name string) bool {
 }
 
 // classifyUnmodelled drops what is inert from Unmodelled, and moves what tunes kernels to Tuning. A field of an
-// object is classified by itself, and then stands for its flag.
+// object is classified by itself, and then listed under its flag's name.
 func (t *translator) classifyUnmodelled(c *Command) {
 	var unmodelled []string
 	for _, name := range t.Unmodelled {

@@ -270,11 +270,8 @@ func combineVLLM(t *translator) error {
 	}
 
 	if interval := t.remaining["prefix-cache-retention-interval"]; interval != "" {
-		t.setKey(
-			"prefix-cache-retention-interval",
-			"engine.vllm.prefix_cache_retention_interval",
-			strings.Replace(interval, "None", "-1", 1),
-		)
+		t.setKey("prefix-cache-retention-interval", "engine.vllm.prefix_cache_retention_interval",
+			strings.Replace(interval, "None", "-1", 1))
 	}
 
 	translateAllToAllVLLM(t, ranks)
@@ -283,8 +280,8 @@ func combineVLLM(t *translator) error {
 	return nil
 }
 
-// translateAllToAllVLLM translates the all-to-all of expert layers. Without the ranks for one, --enable-dbo
-// overlaps all-reduces, which is unmodelled.
+// translateAllToAllVLLM translates the all-to-all of expert layers. With a single data-parallel rank, --enable-dbo
+// overlaps all-reduces instead, which is unmodelled.
 func translateAllToAllVLLM(t *translator, ranks int) {
 	switch method := t.remaining["all2all-backend"]; {
 	case method == oneSidedBackend:

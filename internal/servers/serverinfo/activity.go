@@ -17,15 +17,16 @@ type Activity struct {
 	// Prompts and Outputs count the tokens since the server started. vLLM counts them in each step, cached ones
 	// included (v1/metrics/stats.py), and SGLang when a request ends (observe_one_finished_request).
 	Prompts, Outputs int64
-	// Speculates is set for vLLM with speculative decoding, which has counters of drafts only then
-	// (v1/spec_decode/metrics.py). SGLang tells it in its settings.
+	// Speculates is set for vLLM with speculative decoding, since only then does vLLM have counters of drafts
+	// (v1/spec_decode/metrics.py). SGLang reports speculative decoding in its settings instead.
 	Speculates bool
 	// Started is the Unix time at which the server's process started, or 0.
 	Started float64
 	// ByStep is set for vLLM, whose gauges follow each forward pass. Fullest is then its rank with the largest batch.
 	ByStep  bool
 	Fullest Rank
-	// Frontend is set for Dynamo's, whose metrics are the sums over its workers. Workers counts those that it names.
+	// Frontend is set for Dynamo's frontend, whose metrics are the sums over its workers. Workers counts the workers
+	// that those metrics name.
 	Frontend bool
 	Workers  int
 }

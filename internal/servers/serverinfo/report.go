@@ -11,9 +11,9 @@ import (
 // Report is what an input says of the servers behind one address. It knows no configuration key.
 type Report struct {
 	Name              string         // of the input, for messages
-	trace.Server                     // of prefill and decode workers, one that decodes
-	Prefill           *trace.Server  // nil without such workers
-	Prefills, Decodes int            // their numbers
+	trace.Server                     // with prefill/decode disaggregation, a decode worker
+	Prefill           *trace.Server  // a prefill worker; nil without disaggregation
+	Prefills, Decodes int            // the numbers of prefill and decode workers
 	Log               *enginelog.Log // nil unless the input is an engine's log
 	HasUnreadCommand  bool           // a server's command was pasted beside a printed result
 }
@@ -21,8 +21,8 @@ type Report struct {
 // IsEmpty reports whether the input says nothing of its servers.
 func (r *Report) IsEmpty() bool { return r.Engine == "" && r.Args == nil }
 
-// ReadReport reads a stored answer to /server_info, which a router of prefill and decode workers gives for each
-// of them. model is the one that the client asked for. Either may be missing.
+// ReadReport reads a stored answer to /server_info. A router of prefill and decode workers includes an answer for each
+// worker. model names the model that the client asked for. Either argument may be missing.
 func ReadReport(page, model gjson.Result) Report {
 	read := func(page gjson.Result) *trace.Server {
 		var info Info

@@ -101,7 +101,7 @@ func (i *Info) readMetrics(text []byte) {
 	i.server.Parallel.Data = len(families["vllm:num_requests_running"].GetMetric())
 }
 
-// intArgument returns the first of the named arguments that is a positive number, or 0.
+// intArgument returns the first of the named arguments that is a positive number, or 0. The value true counts as 1.
 func (i *Info) intArgument(names ...string) int {
 	for _, name := range names {
 		if n := gjson.ParseBytes(i.server.Args[name]).Int(); n > 0 && n <= math.MaxInt32 {
@@ -138,8 +138,7 @@ func (i *Info) Server() *trace.Server {
 	if server.Engine == "vllm" && !i.isSimulated {
 		server.NumBlocks /= max(1, parallel.Data)
 	}
-	server.Parallel, server.GPUs = parallel,
-		parallel.Tensor*max(1, parallel.Pipeline)*max(1, parallel.Data)
+	server.Parallel, server.GPUs = parallel, parallel.Tensor*max(1, parallel.Pipeline)*max(1, parallel.Data)
 
 	for name, known := range map[string]bool{
 		"engine":     server.Engine != "",

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// cancelTracker finds the requests of one start of a vLLM that had a first token, and never finished.
+// cancelTracker finds the requests that had a first token but never finished, within one start of a vLLM server.
 type cancelTracker struct {
 	counter                    enginelog.CancelCounter
 	lastCounts                 roleCounts
@@ -15,11 +15,13 @@ type cancelTracker struct {
 	hasBaseline                bool    // the cancellations from before the period have been skipped
 }
 
-// addTo adds the newly cancelled requests to a step, at whose end the counters are at now. They share the tokens of all
-// unfinished requests equally with the open ones.
+// addTo adds the newly cancelled requests to a step. counts holds the counters at the step's end. The tokens of
+// unfinished requests are divided equally among the cancelled requests and the open ones.
 func (c *cancelTracker) addTo(step *frommetrics.Step, counts roleCounts) {
 	increase := func(r metricRole) int { return int(counts[r] - c.lastCounts[r]) }
-	numOpen := step.Running + min(step.Waiting, increase(rolePreempted)) // a preempted request waits after its first token
+
+	// A preempted request counts as waiting, although it has had its first token.
+	numOpen := step.Running + min(step.Waiting, increase(rolePreempted))
 	numCancelled := c.counter.Add(increase(roleBegun), increase(roleFinished), numOpen)
 	c.lastCounts = counts
 

@@ -19,11 +19,14 @@ type gatewayQueue struct {
 }
 
 var (
-	queueLabels = []model.LabelName{"inference_pool", "model_name", "target_model_name", "priority", "fairness_id"} // the picker's own
-	placeLabels = []model.LabelName{"model_name", "namespace", "cluster"}                                           // tie it to its servers
+	// queueLabels are the labels that the endpoint picker itself gives to a queue.
+	queueLabels = []model.LabelName{"inference_pool", "model_name", "target_model_name", "priority", "fairness_id"}
+
+	// placeLabels tie a queue to its servers.
+	placeLabels = []model.LabelName{"model_name", "namespace", "cluster"}
 )
 
-// addQueue joins the samples that several scrapers have of a queue.
+// addQueue merges the samples of a queue, which may come from several scrapers.
 func (f *fleetCollector) addQueue(stream *model.SampleStream) {
 	key := addressOf(stream.Metric) + keyOf(stream.Metric, queueLabels)
 	if f.gatewayQueues[key] == nil {
@@ -36,7 +39,7 @@ func (f *fleetCollector) addQueue(stream *model.SampleStream) {
 	}
 }
 
-// gatewaySteps returns the steps of the queues before the selected servers.
+// gatewaySteps returns the steps of the queues in front of the selected servers.
 func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, err error) {
 	pools := labelValues{}
 	for _, key := range slices.Sorted(maps.Keys(f.gatewayQueues)) {
@@ -62,7 +65,8 @@ func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, e
 	return steps, nil
 }
 
-// steps takes a queue that appears during the period to have been empty, since its first request creates the series.
+// steps assumes that a queue which appears during the period was empty before, since its first request creates the
+// series.
 func (q *gatewayQueue) steps(period frommetrics.Span, stepMs int64) (steps []frommetrics.Step) {
 	times := slices.Sorted(maps.Keys(q.lengthByTimeMs))
 	lastMs := times[0] - stepMs

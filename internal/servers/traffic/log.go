@@ -122,11 +122,11 @@ func (o *observation) addLog(log *enginelog.Log, serverLogs []*serverLog) error 
 	return nil
 }
 
-// contextOf returns a server's max_model_len, or 0. Only the engine's config has it if it is the model's default.
+// contextOf returns a server's max_model_len, or 0. If it is the model's default, only the engine's config line states
+// it.
 func contextOf(s *enginelog.Start) int {
 	const name = "max_model_len"
-	return int(max(0, gjson.Get(s.Arguments, name).Int(),
-		gjson.Get(s.Stated, name).Int()))
+	return int(max(0, gjson.Get(s.Arguments, name).Int(), gjson.Get(s.Stated, name).Int()))
 }
 
 func (l *serverLog) total() frommetrics.Step {
@@ -137,8 +137,7 @@ func (l *serverLog) hasCounts() bool { return l.total().Finished > 0 }
 
 // lacksCounts reports whether requests have ended without being counted.
 func (l *serverLog) lacksCounts() bool {
-	return !l.hasCounts() &&
-		slices.ContainsFunc(l.steps, func(s frommetrics.Step) bool { return s.Growth < -1 })
+	return !l.hasCounts() && slices.ContainsFunc(l.steps, func(s frommetrics.Step) bool { return s.Growth < -1 })
 }
 
 func (o *observation) addLogNotes(log *enginelog.Log) {
@@ -168,7 +167,7 @@ func (l *serverLog) add(sample enginelog.Sample) {
 	atMs := int64(1000 * sample.At)
 	span := frommetrics.Span{FromMs: atMs - int64(1000*sample.Seconds), ToMs: atMs}
 	maxLagMs := span.Ms() / 2
-	if sample.Server.Mixed { // its servers log in turns, up to the rounding of two times
+	if sample.Server.Mixed { // its servers log at any time in the interval; 2 s allow for two rounded timestamps
 		maxLagMs = span.Ms() - 2000
 	}
 	if n := len(l.steps); n == 0 || atMs-l.steps[n-1].ToMs > maxLagMs {
@@ -212,10 +211,7 @@ func (l *serverLog) buildServer() frommetrics.Server {
 	}
 
 	l.averageLengths()
-	fullSpan := frommetrics.Span{
-		FromMs: l.steps[0].FromMs,
-		ToMs:   l.steps[len(l.steps)-1].ToMs,
-	}
+	fullSpan := frommetrics.Span{FromMs: l.steps[0].FromMs, ToMs: l.steps[len(l.steps)-1].ToMs}
 	return frommetrics.Server{
 		Ranks: len(l.lastSampleByRank),
 		Seen:  []frommetrics.Span{fullSpan},
@@ -234,11 +230,12 @@ func (l *serverLog) countsArrivals() bool {
 	return againstStarts <= againstEnds
 }
 
-// averageLengths gives the finished requests the mean lengths of a group of steps, in which far more requests have
-// finished than run at its ends. A running request has had its prompt counted, and on average half of its output.
+// averageLengths gives the finished requests the mean lengths of a group of steps. Each group is long enough, if
+// possible, that far more requests finish in it than are running at its start or end. A running request has had its
+// prompt counted, and on average half of its output.
 func (l *serverLog) averageLengths() {
 	const minRatio = 8
-	var group frommetrics.Step // its Running counts the requests at its start
+	var group frommetrics.Step // group.Running counts the requests at the group's start
 	if !l.fromStart {
 		group.Running = l.steps[0].Running
 	}
@@ -270,7 +267,8 @@ func (l *serverLog) averageLengths() {
 	}
 }
 
-// selectLogPeriod keeps the steps of the last period.
+// selectLogPeriod keeps the steps of the selected period, which counts back from the end of the logs. It rejects a
+// selection by labels or dates.
 func (o *observation) selectLogPeriod(selection Selection) error {
 	if selection.matchers != nil {
 		return usererr.New("an engine's log has no labels to match").Advise("trace.match", "Remove --match.")

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// metricRole is what a metric says.
+// metricRole is the meaning of a metric, whatever its name in an engine. The gauges come last.
 type metricRole int
 
 const (
@@ -34,25 +34,28 @@ const (
 
 func (r metricRole) isGauge() bool { return r >= roleRunning }
 
-// requiredRoles lists the counters without which there are no requests.
+// requiredRoles lists the counters without which no requests can be rebuilt.
 var requiredRoles = []metricRole{roleFinished, rolePromptSum, roleOutputSum}
 
-// roleCounts has a number for each role.
 type roleCounts [numRoles]float64
 
-// roleByName has the metrics of vLLM's v1/metrics/loggers.py and of SGLang's metrics collectors. Both count lengths
-// when a request ends, and prompts with their hits. SGLang also counts a request that is cancelled while it runs.
+// roleByName has the metrics of vLLM's v1/metrics/loggers.py and of SGLang's metrics collectors. Both engines count
+// lengths when a request ends, and include cache hits in the prompt tokens. SGLang also counts a request that is
+// cancelled while it runs.
 var roleByName = map[string]metricRole{
-	"vllm:request_prompt_tokens_count":       roleFinished,
-	"vllm:request_prompt_tokens_sum":         rolePromptSum,
-	"vllm:request_generation_tokens_sum":     roleOutputSum,
-	"vllm:request_prompt_tokens_bucket":      rolePromptBucket,
-	"vllm:request_generation_tokens_bucket":  roleOutputBucket,
-	"vllm:prefix_cache_hits_total":           roleHits,
-	"vllm:prefix_cache_queries_total":        roleQueried,
-	"vllm:external_prefix_cache_hits_total":  roleExternalHits,
-	"vllm:gpu_prefix_cache_hits_total":       roleHits, // the earlier names; a version with both keeps its ratio
-	"vllm:gpu_prefix_cache_queries_total":    roleQueried,
+	"vllm:request_prompt_tokens_count":      roleFinished,
+	"vllm:request_prompt_tokens_sum":        rolePromptSum,
+	"vllm:request_generation_tokens_sum":    roleOutputSum,
+	"vllm:request_prompt_tokens_bucket":     rolePromptBucket,
+	"vllm:request_generation_tokens_bucket": roleOutputBucket,
+	"vllm:prefix_cache_hits_total":          roleHits,
+	"vllm:prefix_cache_queries_total":       roleQueried,
+	"vllm:external_prefix_cache_hits_total": roleExternalHits,
+
+	// These two are the earlier names. A version with both pairs doubles hits and queries alike, so their ratio holds.
+	"vllm:gpu_prefix_cache_hits_total":    roleHits,
+	"vllm:gpu_prefix_cache_queries_total": roleQueried,
+
 	"vllm:time_to_first_token_seconds_count": roleBegun,
 	"vllm:prompt_tokens_total":               roleAllPrompts,
 	"vllm:generation_tokens_total":           roleAllOutputs,
@@ -78,7 +81,8 @@ var roleByName = map[string]metricRole{
 
 const pickerQueue = "llm_d_epp_flow_control_queue_size"
 
-// nameParts splits a name after the engine's. KServe and Ray put their own before it, and collectors replace the colon.
+// nameParts splits a metric's name after the engine's name. KServe and Ray add a prefix, and collectors replace the
+// colon.
 var nameParts = regexp.MustCompile(`^(.*(vllm|sglang)[:_])(\w+)$`)
 
 // splitName returns a metric's key in [roleByName] if it has one, and the prefix that all names of its server share.
@@ -107,7 +111,7 @@ func roleOf(labels model.Metric) metricRole { return roleByName[nameOf(labels)] 
 
 func isSGLang(labels model.Metric) bool { return strings.HasPrefix(nameOf(labels), "sglang") }
 
-// namesOf returns the names of the metrics with some roles, or of all.
+// namesOf returns the names of the metrics with the wanted roles, or of all metrics if no role is given.
 func namesOf(wanted ...metricRole) (names []string) {
 	for name, r := range roleByName {
 		if wanted == nil || slices.Contains(wanted, r) {
@@ -118,7 +122,7 @@ func namesOf(wanted ...metricRole) (names []string) {
 	return names
 }
 
-// The labels that tell things apart.
+// The labels that tell services, ranks and servers apart.
 var (
 	serviceLabels = []model.LabelName{"model_name", "job"}
 	rankLabels    = []model.LabelName{"engine", "dp_rank"}

@@ -81,7 +81,8 @@ func newFleetCollector(selection Selection, period frommetrics.Span) *fleetColle
 	}
 }
 
-// acceptSeries reports whether a series is read, and notes its labels.
+// acceptSeries returns true if a series has a role and is selected. It records the labels of the servers' series, to
+// identify servers and for error messages.
 func (f *fleetCollector) acceptSeries(labels model.Metric) bool {
 	key, prefix := splitName(string(labels[model.MetricNameLabel]))
 	switch roleByName[key] {
@@ -107,7 +108,8 @@ func (f *fleetCollector) acceptSeries(labels model.Metric) bool {
 	return true
 }
 
-// filterSamples returns the samples that are read. VictoriaMetrics writes NaN where a series ends (its issue 5806).
+// filterSamples returns the selected series with their samples in the period. It drops NaN, which VictoriaMetrics
+// writes where a series ends (its issue 5806).
 func (f *fleetCollector) filterSamples(matrix model.Matrix) (filtered model.Matrix, err error) {
 	const maxExact = 1 << 53 // up to here a float counts exactly
 	for _, stream := range matrix {
@@ -131,7 +133,7 @@ func (f *fleetCollector) filterSamples(matrix model.Matrix) (filtered model.Matr
 	return filtered, f.checkOneService()
 }
 
-// add reads samples that are not earlier than those before.
+// add reads a batch of samples. Batches must come in the order of time.
 func (f *fleetCollector) add(matrix model.Matrix) error {
 	matrix, err := f.filterSamples(matrix)
 	if err != nil {
@@ -146,10 +148,7 @@ func (f *fleetCollector) add(matrix model.Matrix) error {
 		s := f.seriesOf(stream.Metric)
 		for _, v := range stream.Values {
 			atMs := int64(v.Timestamp)
-			s.server.pendingScrapes[atMs] = append(s.server.pendingScrapes[atMs], sample{
-				s,
-				math.Round(float64(v.Value)),
-			})
+			s.server.pendingScrapes[atMs] = append(s.server.pendingScrapes[atMs], sample{s, math.Round(float64(v.Value))})
 		}
 	}
 
@@ -190,8 +189,9 @@ func (f *fleetCollector) checkOneService() error {
 	return nil
 }
 
-// serverOf names a server by all labels but the engine's own. Those include any that only gauges or only counters have,
-// such as the labels of SGLang's clients (--tokenizer-metrics-allowed-custom-labels).
+// serverOf returns the server of a series, which is identified by all labels but the engine's own. A label that only
+// gauges or only counters have also counts as the engine's, such as the labels of SGLang's clients
+// (--tokenizer-metrics-allowed-custom-labels).
 func (f *fleetCollector) serverOf(labels model.Metric) *scrapedServer {
 	identity := model.LabelSet(labels.Clone())
 	maps.DeleteFunc(identity, func(name model.LabelName, _ model.LabelValue) bool {
@@ -212,7 +212,7 @@ func (f *fleetCollector) serverOf(labels model.Metric) *scrapedServer {
 	return f.servers[key]
 }
 
-// seriesOf returns the same series for all spellings of a name.
+// seriesOf returns the same series for all variants of a metric's name.
 func (f *fleetCollector) seriesOf(labels model.Metric) *timeSeries {
 	name := nameOf(labels)
 	labels = labels.Clone()
@@ -283,7 +283,8 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 	}
 
 	if copyLabels != "" {
-		observed.notes = append(observed.notes, "series with the same counts are read as one server, such as those with "+copyLabels)
+		observed.notes = append(observed.notes,
+			"series with the same counts are read as one server, such as those with "+copyLabels)
 	}
 	if observed.gatewaySteps != nil {
 		observed.notes = append(observed.notes,
@@ -300,12 +301,13 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 				human.Duration(float64(f.period.Ms())),
 				formatTime(f.period.ToMs)))
 	} else if n := requestsInGaps(observed.servers); n > 0 {
-		observed.notes = append(observed.notes, "gaps between a server's samples hide the peaks of "+human.Plural(n, "request"))
+		observed.notes = append(observed.notes,
+			"gaps between a server's samples hide the peaks of "+human.Plural(n, "request"))
 	}
 	return observed, nil
 }
 
-// validate rejects a server whose samples give no requests, or those of several servers.
+// validate rejects a server whose samples seem to come from several servers, or that has only some of [requiredRoles].
 func (s *scrapedServer) validate() error {
 	if s.keepsDecreasing() {
 		return s.mixedServersError(human.Plural(s.numDecreases, "time"))
@@ -369,7 +371,7 @@ func peakRate(servers []frommetrics.Server) (peak float64) {
 	return peak
 }
 
-// meanFlags describes finished requests by the flags for traffic without a trace.
+// meanFlags formats the means of the finished requests as the flags for synthetic traffic.
 func meanFlags(total frommetrics.Step) string {
 	n := float64(total.Finished)
 	flags := fmt.Sprintf("--input %.0f --output %.0f", total.Prompts.Sum/n, total.Outputs.Sum/n)
@@ -381,8 +383,8 @@ func meanFlags(total frommetrics.Step) string {
 
 func formatTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.RFC3339) }
 
-// partialAnswerError is the error for an answer with a warning, which is how Thanos and remote reads tell of a partial
-// one.
+// partialAnswerError is the error for an answer with a warning. Thanos and remote reads use warnings to mark partial
+// answers.
 func partialAnswerError(warning string) error {
 	return usererr.New("the answer may lack samples, because it has the warning %q", warning).
 		Remedy("Remove the cause of the warning, and repeat the query.")

@@ -34,7 +34,7 @@ const (
 	queryTimeout  = time.Minute
 )
 
-// Progress, if set, is told how many hours of a period have been read. Like the terminal, it belongs to the process.
+// Progress, if set, is told how many hours of a period have been read. It is global because a process has one terminal.
 var Progress atomic.Pointer[func(done, hours int)]
 
 // IsURL reports whether the path of a trace names a Prometheus.
@@ -55,12 +55,11 @@ func RedactURL(path string) string {
 	return u.Scheme + "://" + u.Host + u.EscapedPath()
 }
 
-// parseURL rejects a password that a /, ? or # has cut, because its parts would pass for host and path.
+// parseURL rejects a URL whose password has an unescaped /, ? or #, because the password's parts would pass for host
+// and path.
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil ||
-		u.Hostname() == "" ||
-		strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+	if err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
 		return nil, usererr.New("the address is not a valid URL").
 			Remedy("Write it like http://prometheus:9090, and percent-encode any password or query.")
 	}
@@ -95,7 +94,6 @@ func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nil, statusError(status, reason)
 }
 
-// statusError is the error for a failed response, for which the server may have given a reason.
 func statusError(status int, reason string) error {
 	newError := func(reason string) *usererr.Error {
 		return usererr.New("the server answered with status %d (%.250s)",
@@ -134,14 +132,18 @@ func (p *prometheusClient) reasonOf(body io.Reader, r *http.Request) string {
 
 // prometheusClient reads the raw samples of a period.
 type prometheusClient struct {
-	api           v1.API
-	period        frommetrics.Span
-	token         string
-	secrets       []string
-	privateValues []string // the URL's user and the values of its query, which may be too short to hide in every text
+	api     v1.API
+	period  frommetrics.Span
+	token   string
+	secrets []string
+
+	// privateValues holds the URL's user and the values of its query. They may be too short to hide in every text, so
+	// they are hidden only in the server's reason for a failure.
+	privateValues []string
 }
 
-// fetch reads the counts of requests first. They are a small part of the samples, and reveal most errors.
+// fetch reads a period in two passes. The first reads only the counts of requests, which are a small part of the
+// samples and reveal most errors.
 func fetch(address string, selection Selection, timeout time.Duration) (*observation, error) {
 	parsedURL, err := parseURL(address)
 	if err != nil {
@@ -198,8 +200,8 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 	return secondPass.buildObservation()
 }
 
-// metricNames returns the metrics that have a role, as this Prometheus spells them. If it lists none, as behind a proxy
-// that allows only queries, it returns their usual spellings.
+// metricNames returns the names under which this Prometheus has the metrics with a role. If it lists none, as behind a
+// proxy that allows only queries, or if its list comes with a warning, the usual variants of all names are added.
 func (p *prometheusClient) metricNames() (names []string) {
 	listed, warnings, _, _ := p.api.LabelValues(context.Background(), model.MetricNameLabel, nil,
 		time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
@@ -219,8 +221,7 @@ func (p *prometheusClient) metricNames() (names []string) {
 	return slices.Compact(names)
 }
 
-// read asks hour by hour, which stays below the limits on a query's samples. Unless it is the last pass, it
-// counts as no progress.
+// read queries hour by hour, to stay below the limits on a query's samples. Only the last pass advances [Progress].
 func (p *prometheusClient) read(selection Selection, names []string, collector *fleetCollector, isLastPass bool) error {
 	hours := int((p.period.Ms() + hourMs - 1) / hourMs)
 	hoursDone := 0
@@ -277,7 +278,8 @@ func (p *prometheusClient) query(ctx context.Context, selector string, endMs int
 	return matrix, nil
 }
 
-// withoutSecrets also shortens an error, whose text the server may have chosen.
+// withoutSecrets removes the URL and the secrets from an error. It also shortens the text, which the server may have
+// chosen.
 func (p *prometheusClient) withoutSecrets(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err

@@ -66,8 +66,9 @@ func (s *scrapedServer) mixedServersError(when string) error {
 		Remedy("Let Prometheus scrape each server at its own address.")
 }
 
-// countNewServers gives a server that appears during the period what it had counted before its first scrape. An old
-// server whose labels have changed appears too, so that count must fit into the busiest step of any server.
+// countNewServers adds a first step to each server that appears during the period, with what it had counted before its
+// first scrape. An old server whose labels have changed also seems new, so the step is added only if it has no more
+// requests than the busiest step of any server.
 func countNewServers(servers []*scrapedServer, period frommetrics.Span, stepMs int64) {
 	maxStepRequests := 0
 	for _, s := range servers {

@@ -31,8 +31,8 @@ var (
 			Remedy(`Query a range selector, such as {__name__=~"(vllm|sglang):.*"}[1h]`)
 )
 
-// readSaved streams the answers in a file. Only one that is no strict JSON, such as an edited one with comments, is
-// read into memory.
+// readSaved streams the answers in a file. If that fails, it reads the file into memory and repairs its JSON, since an
+// edited file may have comments.
 func readSaved(in *trace.Input, text io.Reader) (model.Matrix, error) {
 	matrix, err := readAnswers(text)
 	if err == nil {
@@ -152,7 +152,7 @@ func readUntilEnd(d *json.Decoder, read func() error) error {
 	return err
 }
 
-// observationOfAnswers reads samples in any order. A period without an end counts back from the last one.
+// observationOfAnswers reads samples in any order. A period without an end counts back from the last sample.
 func observationOfAnswers(matrix model.Matrix, selection Selection) (*observation, error) {
 	fullSpan := frommetrics.Span{FromMs: math.MaxInt64, ToMs: math.MinInt64}
 	for _, stream := range matrix {
@@ -178,7 +178,7 @@ func singlePageError(r io.Reader, selection Selection) error {
 	if err != nil {
 		return err
 	}
-	var lines []byte // without types, so that each line is a metric of its own name
+	var lines []byte // without TYPE comments, so that each line is parsed as a metric under its own name
 	for _, line := range pageLine.FindAll(text, -1) {
 		lines = fmt.Appendf(lines, "%s\n", bytes.TrimSpace(line))
 	}

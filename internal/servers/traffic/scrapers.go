@@ -18,7 +18,8 @@ func (t tokenTotals) isAtMost(other tokenTotals) bool {
 	return t.prompts <= other.prompts && t.outputs <= other.outputs
 }
 
-// agreement returns the fraction of a server's new totals that another's could have passed through at that time.
+// agreement returns the fraction of a server's totals that lie between another server's totals just before and after
+// the same time.
 func agreement(totals, other []tokenTotals) float64 {
 	var compared, agreed float64
 	for i := 1; i < len(totals); i++ {
@@ -45,8 +46,9 @@ func agreement(totals, other []tokenTotals) float64 {
 	return agreed / max(1, compared)
 }
 
-// isCopyOf reports whether a server is another one, as a second scraper has seen it. Servers that start together under
-// an even load have similar counts too, so those at different addresses must have the very same, of unequal requests.
+// isCopyOf reports whether both are the same server, as seen by two scrapers. Servers that start together under an even
+// load have similar counts too. So servers at different addresses are copies only if their totals are identical and
+// their prompts vary in length.
 func (s *scrapedServer) isCopyOf(other *scrapedServer) (bool, error) {
 	const copyThreshold, ambiguousThreshold = 0.9, 0.5
 	if s.address != other.address {
@@ -74,8 +76,8 @@ func differingLabels(a, b *scrapedServer) string {
 	return values.format(2)
 }
 
-// dropCopies leaves of each copy of a server only the time after the last scrape of the original. It returns the labels
-// that tell one such pair apart, or "" if there is none.
+// dropCopies trims each copy of a server to the time after the original's last scrape. It returns the labels that tell
+// one such pair apart, or "" if there is none.
 func dropCopies(servers []*scrapedServer) (example string, err error) {
 	byAge := slices.SortedStableFunc(slices.Values(servers), func(a, b *scrapedServer) int {
 		return cmp.Compare(a.firstStep.ToMs, b.firstStep.ToMs)

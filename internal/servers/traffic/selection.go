@@ -101,7 +101,8 @@ func (s Selection) matches(labels model.Metric) bool {
 	return true
 }
 
-// exclusions keeps the negated matchers. The others describe servers, and a gateway has another job and other pods.
+// exclusions returns the selection for a gateway, which keeps only the negated matchers with a value. The other
+// matchers describe servers, and a gateway has another job and other pods.
 func (s Selection) exclusions() Selection {
 	s.matchers = lists.Filter(s.matchers, func(m labelMatcher) bool {
 		return m.operator[0] == '!' && m.value != ""
@@ -121,16 +122,13 @@ func (s Selection) selector(name string) string {
 	return "{" + strings.Join(parts, ",") + "}"
 }
 
-// span returns the selected period. What it leaves open is that of the default.
+// span returns the selected period. An end or a length that the selection lacks comes from byDefault.
 func (s Selection) span(byDefault frommetrics.Span) frommetrics.Span {
 	toMs := byDefault.ToMs
 	if !s.end.IsZero() {
 		toMs = s.end.UnixMilli()
 	}
-	return frommetrics.Span{
-		FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()),
-		ToMs:   toMs,
-	}
+	return frommetrics.Span{FromMs: toMs - cmp.Or(s.length.Milliseconds(), byDefault.Ms()), ToMs: toMs}
 }
 
 // alreadyRebuiltError is the error for a selection from the file in which a run has kept its traffic.

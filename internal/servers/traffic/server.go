@@ -12,13 +12,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// maxStepMs is the longest time between two scrapes that shows more than means do. It allows for jitter.
+// maxStepMs is the longest useful time between two scrapes: two minutes, plus jitter. Longer steps tell no more than
+// the traffic's means.
 const maxStepMs = 121_000
 
 // scrapedServer turns the scrapes of one server into steps.
 type scrapedServer struct {
 	frommetrics.Server
-	labels   model.LabelSet // that name it
+	labels   model.LabelSet // the labels that identify the server
 	address  string
 	series   []*timeSeries
 	hasRole  [numRoles]bool
@@ -43,7 +44,7 @@ type timeSeries struct {
 	server      *scrapedServer
 	role        metricRole
 	gauge       gaugeID
-	bucketBound float64 // of a bucket
+	bucketBound float64 // the upper bound, if the series is a histogram's bucket
 	hasValue    bool
 	lastValue   float64 // for a counter, the highest since the server's start
 	lastMs      int64
@@ -57,7 +58,8 @@ type sample struct {
 	value float64
 }
 
-// flush reads the pending scrapes. It drops those that it has seen, as at the edge between two queries.
+// flush turns the pending scrapes into steps. It skips scrapes that it has already seen, as at the edge between two
+// queries.
 func (s *scrapedServer) flush() error {
 	for _, atMs := range slices.Sorted(maps.Keys(s.pendingScrapes)) {
 		isFirst := s.totals == nil
@@ -120,9 +122,10 @@ func isIdle(s frommetrics.Step) bool {
 		s.Prompts.Sum+s.Outputs.Sum+s.Queried == 0
 }
 
-// applyScrape returns what has changed up to a scrape.
+// applyScrape stores a scrape's values, and returns the step since the previous scrape.
 func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Step {
-	// The first value of a late series is its base, but a running SGLang creates a counter when it first adds to it.
+	// The first value of a series that appears late is only a baseline. But a running SGLang creates a counter at its
+	// first increase, so that counter starts at zero.
 	startsAtZero := s.totals == nil ||
 		(s.isSGLang && slices.ContainsFunc(scrape, func(point sample) bool { return point.hasValue }))
 
@@ -151,11 +154,7 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 	}
 
 	now, isComplete := s.currentCounts(atMs)
-	s.totals = append(s.totals, tokenTotals{
-		atMs:    atMs,
-		prompts: now[rolePromptSum],
-		outputs: now[roleOutputSum],
-	})
+	s.totals = append(s.totals, tokenTotals{atMs: atMs, prompts: now[rolePromptSum], outputs: now[roleOutputSum]})
 	step := frommetrics.Step{
 		Span:     frommetrics.Span{FromMs: s.lastMs, ToMs: atMs},
 		Finished: requestCount(increases[roleFinished]),
@@ -210,17 +209,16 @@ func (s *scrapedServer) currentCounts(atMs int64) (now roleCounts, isComplete bo
 	return now, isComplete
 }
 
-// requestCount returns a number of requests. Sums of such numbers cannot overflow.
+// requestCount rounds a number of requests, and caps it so that sums cannot overflow.
 func requestCount(value float64) int { return int(math.Round(min(value, 2*frommetrics.MaxRequests))) }
 
 // histogram counts the lengths up to each bound. Several series may have the same bound.
 type histogram []frommetrics.Bucket
 
-// buckets returns the lengths between neighbouring bounds, where there are any.
+// buckets converts the cumulative counts to counts between neighbouring bounds, and leaves out empty buckets. It
+// modifies h.
 func (h histogram) buckets() (filled []frommetrics.Bucket) {
-	slices.SortFunc(h, func(a, b frommetrics.Bucket) int {
-		return cmp.Compare(a.UpTo, b.UpTo)
-	})
+	slices.SortFunc(h, func(a, b frommetrics.Bucket) int { return cmp.Compare(a.UpTo, b.UpTo) })
 	var below frommetrics.Bucket
 	for i, b := range h {
 		if i+1 < len(h) && h[i+1].UpTo == b.UpTo {
@@ -228,11 +226,7 @@ func (h histogram) buckets() (filled []frommetrics.Bucket) {
 			continue
 		}
 		if b.Count > below.Count {
-			filled = append(filled, frommetrics.Bucket{
-				Above: below.UpTo,
-				UpTo:  b.UpTo,
-				Count: b.Count - below.Count,
-			})
+			filled = append(filled, frommetrics.Bucket{Above: below.UpTo, UpTo: b.UpTo, Count: b.Count - below.Count})
 		}
 		below = b
 	}

@@ -34,7 +34,6 @@ func Fetch(address string, selection Selection, context int) (*frommetrics.Traff
 	return t, withInputName(RedactURL(address), err)
 }
 
-// fileKind is what a file holds.
 type fileKind int
 
 const (
@@ -60,7 +59,7 @@ func kindOf(in *trace.Input) fileKind {
 	return otherFile
 }
 
-// CanRead reports whether a file is one for [Read].
+// CanRead reports whether [Read] recognizes a file.
 func CanRead(in *trace.Input) bool { return kindOf(in) != otherFile }
 
 // Read is [Fetch] for saved answers, for logs, or for the file in which a run has kept its traffic.
@@ -107,7 +106,7 @@ func Read(inputs []*trace.Input, selection Selection, context int) (rebuilt *fro
 		err = selection.alreadyRebuiltError()
 	}
 
-	// Only a file of rebuilt traffic has set rebuilt by now.
+	// rebuilt is still nil, unless the file holds traffic that is already rebuilt.
 	if err == nil && rebuilt == nil {
 		rebuilt, err = observed.rebuild(context)
 	}
@@ -141,11 +140,11 @@ func withInputName(name string, err error) error {
 type observation struct {
 	source       string
 	servers      []frommetrics.Server
-	gatewaySteps []frommetrics.Step // of the queues before them
+	gatewaySteps []frommetrics.Step // of the queues in front of the servers
 	notes        []string
-	maxContext   int // the longest that a server has logged, or 0
+	maxContext   int // the largest max_model_len that a server has logged, or 0
 
-	minServers int // that ran at once, if a log mixes their lines
+	minServers int // at least this many servers ran at once, judging by a log that mixes their lines
 }
 
 func (o *observation) checkDistinct() error {
@@ -176,11 +175,7 @@ func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
 	}
 
 	// The smaller of the two context limits applies, where 0 means that one is unknown.
-	t, err := frommetrics.Rebuild(
-		o.servers,
-		cmp.Or(min(context, o.maxContext), context, o.maxContext),
-		o.gatewaySteps...,
-	)
+	t, err := frommetrics.Rebuild(o.servers, cmp.Or(min(context, o.maxContext), context, o.maxContext), o.gatewaySteps...)
 	if err != nil {
 		return nil, err
 	}

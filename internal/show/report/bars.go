@@ -45,10 +45,7 @@ func (rep *Report) partBars() partBars {
 		rowsByRunAndGroup = append(rowsByRunAndGroup, compare.Slowest(r.Run, 1, 0.1, 0.01))
 	}
 
-	bars, usedParts := partBars{
-		Note:  detail.Note(),
-		Empty: rep.runs[0].whyEmpty(),
-	}, map[string]bool{}
+	bars, usedParts := partBars{Note: detail.Note(), Empty: rep.runs[0].whyEmpty()}, map[string]bool{}
 	for i, title := range [...]string{"all requests", "slowest 10 %", "slowest 1 %"} {
 		g := barGroup{Title: title}
 		for k, r := range rep.runs {
@@ -68,9 +65,7 @@ func (rep *Report) partBars() partBars {
 	for _, g := range bars.Groups {
 		g.layOut(bars.longestMs(), names[:], usedParts)
 	}
-	bars.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool {
-		return !usedParts[p.Key]
-	})
+	bars.Legend = slices.DeleteFunc(names[:], func(p compare.PartName) bool { return !usedParts[p.Key] })
 	return bars
 }
 
@@ -84,7 +79,7 @@ func (p *partBars) longestMs() (ms float64) {
 	return ms
 }
 
-// layOut builds the bar segments and records in used which parts occur.
+// layOut builds the bar segments, and adds the key of each part that occurs to usedParts.
 func (g *barGroup) layOut(longestMs float64, names []compare.PartName, usedParts map[string]bool) {
 	for i := range g.Bars {
 		b := &g.Bars[i]
@@ -102,7 +97,8 @@ func (g *barGroup) layOut(longestMs float64, names []compare.PartName, usedParts
 	}
 }
 
-// taskParts divide the time of a task. A key names a colour and a distribution among the summary's tasks.
+// taskParts lists the parts of a task's time. Each Key is the name of a colour, and part of a key in the section
+// "tasks" of the summary.
 var taskParts = [...]compare.PartName{
 	{Key: "in_model", Label: "model calls", Definition: "time with a call in flight"},
 	{Key: "in_tools", Label: "tools", Definition: "time with only tools running"},
@@ -127,11 +123,7 @@ func (rep *Report) taskTimeBars() (bars []bar) {
 		for _, p := range taskParts {
 			if ms := r.Figure("tasks.mean_" + p.Key + "_ms"); ms > 0 {
 				title := fmt.Sprintf("%s: %s (%s)", p.Label, human.Duration(ms), human.Percent(ms/totalMs))
-				b.Segments = append(b.Segments, barSegment{
-					p.Key,
-					title,
-					fmt.Sprintf("%.2f", 100*ms/longestMs),
-				})
+				b.Segments = append(b.Segments, barSegment{p.Key, title, fmt.Sprintf("%.2f", 100*ms/longestMs)})
 			}
 		}
 		if b.Segments != nil && r.tasks != nil {
@@ -146,10 +138,7 @@ func htmlBar(b bar) g.Node {
 	var segments g.Group
 	for _, s := range b.Segments {
 		label += s.Text + "; "
-		segments = append(segments, h.I(
-			h.Title(s.Text),
-			h.Style("width:"+s.Percent+"%;"+page.Background(s.Key)),
-		))
+		segments = append(segments, h.I(h.Title(s.Text), h.Style("width:"+s.Percent+"%;"+page.Background(s.Key))))
 	}
 	return h.Div(h.Class("bar"), page.RunAttr(b.Run),
 		h.Span(g.Text(b.Label)),

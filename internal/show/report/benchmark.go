@@ -56,8 +56,7 @@ func sampleStatistics(units string, values []float64) jsonObject {
 // which would have to be guessed.
 func Benchmark(r *runs.Run) map[string]any {
 	started := r.Info.Wall.Started
-	uid := sha256.Sum256(fmt.Append(
-		nil, started.UnixNano(), r.Digest(), string(r.Info.Config)))
+	uid := sha256.Sum256(fmt.Append(nil, started.UnixNano(), r.Digest(), string(r.Info.Config)))
 	run := jsonObject{
 		"uid":         fmt.Sprintf("%x", uid[:16]),
 		"keywords":    []string{"reprise", runKind(r.IsLive())},

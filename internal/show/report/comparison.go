@@ -63,7 +63,6 @@ func findingsOf(r *compare.Result) (findings metrics.Findings) {
 	return findings
 }
 
-// FormatDifferences formats differences on one line.
 func FormatDifferences(list ...compare.Difference) string {
 	var texts []string
 	for _, d := range list {
@@ -152,7 +151,7 @@ func firstDifference(list []compare.Difference) string {
 	return FormatDifferences(list[0]) + "; " + human.Plural(len(list)-1, "more difference")
 }
 
-// describeDrafts gives the fraction of accepted draft tokens on each side, unless neither had any.
+// describeDrafts gives each side's accepted draft tokens as a fraction of its output tokens, or "" if neither had any.
 func describeDrafts(r *compare.Result) string {
 	if optional.Or(r.Base.DraftShare, 0)+optional.Or(r.New.DraftShare, 0) == 0 {
 		return ""
@@ -166,7 +165,7 @@ func describeDrafts(r *compare.Result) string {
 	return "accepted, as a share of the output tokens: " + percent(r.Base) + " → " + percent(r.New)
 }
 
-// describeWindows names the measured times, unless both sides measure their whole runs.
+// describeWindows describes the measurement windows, or returns "" if both sides measure their whole runs.
 func describeWindows(r *compare.Result) string {
 	span := func(m *metrics.Measurement) string {
 		if !m.Windowed {
@@ -275,18 +274,13 @@ func partsTable(b *compare.Breakdown) page.Table {
 
 	formatMs := func(v float64) string { return human.Fixed(v/scale, decimals) + " ms" }
 	for i, p := range slices.Concat([]compare.Part{b.Total}, b.Parts) {
-		v := [...]float64{
-			columns[0][i],
-			columns[1][i],
-			columns[2][i],
-			columns[3][i],
-		}
+		v := [...]float64{columns[0][i], columns[1][i], columns[2][i], columns[3][i]}
 		if i > 0 {
 			p.Label = "  " + p.Name
 		}
 		if i == 0 || v != [4]float64{} {
-			row := page.Cells(p.Label, formatMs(v[0]), formatMs(v[1]),
-				human.Signed(formatMs(v[1]-v[0])),
+			row := page.Cells(p.Label,
+				formatMs(v[0]), formatMs(v[1]), human.Signed(formatMs(v[1]-v[0])),
 				formatMs(v[2]), formatMs(v[3]), human.Signed(formatMs(v[3]-v[2])))
 			row[0].Help = p.Definition
 			t.Add(row...)
@@ -317,8 +311,7 @@ func pairsTable(p *compare.Pairs) page.Table {
 	signed := func(ms float64) string { return human.Signed(human.Duration(ms)) }
 	t := page.Table{
 		Title: fmt.Sprintf("The same requests, paired: %s took longer to the last token, %s were faster, %s were equal; differences p5 %s, p50 %s, p95 %s",
-			human.Count(float64(p.Slower)), human.Count(float64(p.Faster)),
-			human.Count(float64(p.Equal)),
+			human.Count(float64(p.Slower)), human.Count(float64(p.Faster)), human.Count(float64(p.Equal)),
 			signed(p.P5), signed(p.P50), signed(p.P95)),
 	}
 	for _, lost := range p.Lost {
@@ -353,9 +346,9 @@ func VariationTable(v *compare.Variation) page.Table {
 		if strings.HasSuffix(s.Key, "_ms") {
 			formatMean = human.Duration
 		}
-		t.Add(page.Cells(s.Label, formatMean(float64(s.FreeMean)), formatCV(s.Free),
-			formatMean(float64(s.ReplayedMean)),
-			formatCV(s.Replayed),
+		t.Add(page.Cells(s.Label,
+			formatMean(float64(s.FreeMean)), formatCV(s.Free),
+			formatMean(float64(s.ReplayedMean)), formatCV(s.Replayed),
 			formatQuantity(float64(s.Factor), "×"))...)
 	}
 	return t

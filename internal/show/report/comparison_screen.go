@@ -27,8 +27,9 @@ func Compare(base, changed []*runs.Run, o compare.Options) (_ Comparisons, err e
 	return Comparisons{rep.comparisons, rep}, err
 }
 
-// Tables lays the comparisons out for a terminal or Markdown. Several get a column for each system, and many, or
-// several loads, a row. inFull gives every comparison in full, with definitions.
+// Tables lays the comparisons out for a terminal or Markdown. A few comparisons get a column for each system. Many
+// comparisons, or comparisons at several loads, get a row for each, unless they have groups of requests. inFull gives
+// every comparison in full, with definitions.
 func (c Comparisons) Tables(inFull bool) []page.Table {
 	const hint = "compare --all shows every figure."
 	results, first := c.Results, c.Results[0]
@@ -41,11 +42,7 @@ func (c Comparisons) Tables(inFull bool) []page.Table {
 	case inFull:
 		tables = append(tables, systemsTable(results))
 		for _, r := range results {
-			tables = slices.Concat(
-				tables,
-				[]page.Table{{Title: pairTitle(r)}},
-				ComparisonTables(r, true),
-			)
+			tables = slices.Concat(tables, []page.Table{{Title: pairTitle(r)}}, ComparisonTables(r, true))
 		}
 		return append(tables, legendTable(first))
 	case needsRows && first.Groups == nil:
@@ -73,8 +70,9 @@ func (c Comparisons) Tables(inFull bool) []page.Table {
 	)
 }
 
-// forScreen keeps the advice on more runs for the largest change only. Tasks have more primary figures than
-// requests, and so lose the other percentiles of those.
+// forScreen returns a shorter copy of a comparison. Of the figures with advice on more runs, only the one that changed
+// most keeps it. A comparison of tasks has more primary figures than one of requests, so it also hides the other
+// percentiles of the latencies that are primary.
 func forScreen(r *compare.Result) *compare.Result {
 	advisedKey := ""
 	for _, f := range sortedByChange(r) {
@@ -97,8 +95,8 @@ func forScreen(r *compare.Result) *compare.Result {
 	return &brief
 }
 
-// comparisonAnswer holds the answer of the page as text. It is empty without a comparison. A void finding takes the
-// place of the answer, as it does on the page.
+// comparisonAnswer returns the page's answer as a text table. It is empty without a comparison. If a finding makes a
+// comparison void, the answer is left out, as it is on the page.
 func (rep *Report) comparisonAnswer() page.Table {
 	switch {
 	case len(rep.comparisons) == 1 && isVoid(rep.comparisons[0]):
@@ -129,12 +127,8 @@ func largestParts(b *compare.Breakdown) string {
 
 	size := func(p compare.Part) float64 { return math.Abs(p.New - p.Base) }
 	change := func(p compare.Part) string { return human.Signed(human.Duration(p.New - p.Base)) }
-	moved := lists.Filter(b.Parts, func(p compare.Part) bool {
-		return size(p) > minNoticeableChange*b.Total.Base
-	})
-	slices.SortStableFunc(moved, func(p, q compare.Part) int {
-		return cmp.Compare(size(q), size(p))
-	})
+	moved := lists.Filter(b.Parts, func(p compare.Part) bool { return size(p) > minNoticeableChange*b.Total.Base })
+	slices.SortStableFunc(moved, func(p, q compare.Part) int { return cmp.Compare(size(q), size(p)) })
 
 	var names []string
 	for _, p := range moved[:min(3, len(moved))] {

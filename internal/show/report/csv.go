@@ -16,8 +16,7 @@ func formatExact(numbers ...compare.Number) []string {
 	texts := make([]string, len(numbers))
 	for i, n := range numbers {
 		if n.Known() {
-			texts[i] = strings.Replace(strconv.FormatFloat(float64(n), 'g', -1, 64),
-				"+Inf", "inf", 1)
+			texts[i] = strings.Replace(strconv.FormatFloat(float64(n), 'g', -1, 64), "+Inf", "inf", 1)
 		}
 	}
 	return texts
@@ -39,21 +38,19 @@ func WriteComparisonCSV(w io.Writer, results ...*compare.Result) error {
 			if f.Infinite != nil {
 				infinite = formatExact(f.Infinite.Base, f.Infinite.New)
 			}
-			lines = append(lines,
-				slices.Concat([]string{f.Key, f.Unit, strconv.FormatBool(f.Primary)},
-					formatExact(f.Base, f.New, f.BaseSpread, f.NewSpread,
-						f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
-					[]string{string(f.Verdict), blankIfZero(f.RunsNeeded), blankIfZero(f.LongerTrace)},
-					infinite,
-					names,
-					[]string{""}))
+			lines = append(lines, slices.Concat(
+				[]string{f.Key, f.Unit, strconv.FormatBool(f.Primary)},
+				formatExact(f.Base, f.New, f.BaseSpread, f.NewSpread, f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
+				[]string{string(f.Verdict), blankIfZero(f.RunsNeeded), blankIfZero(f.LongerTrace)},
+				infinite, names, []string{""}))
 		}
 
 		for _, g := range r.Groups {
 			for _, f := range g.Figures {
-				lines = append(lines,
-					slices.Concat([]string{f.Key, f.Unit, "false"}, formatExact(f.Base, f.New), make([]string, 2),
-						formatExact(f.Ratio), make([]string, 9), names, []string{g.Name}))
+				lines = append(lines, slices.Concat(
+					[]string{f.Key, f.Unit, "false"},
+					formatExact(f.Base, f.New), make([]string, 2), formatExact(f.Ratio), make([]string, 9),
+					names, []string{g.Name}))
 			}
 		}
 	}

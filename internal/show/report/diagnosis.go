@@ -23,7 +23,7 @@ type ChangeTable struct {
 
 // Change is a row of [ChangeTable].
 type Change struct {
-	Flags, Price string
+	Flags, Price string   // the flags that make the change, and its trade-off in words
 	Cells        []string // the last says whether it meets the target
 	Meets        bool
 }
@@ -39,7 +39,7 @@ func (rep *Report) Missed() *runs.Run {
 // Explain puts a diagnosis of [Report.Missed] on the first screen.
 func (rep *Report) Explain(diagnosis *Diagnosis) { rep.diagnosis = diagnosis }
 
-// addDiagnosis adds a diagnosis, which may be nil, to the opening.
+// addDiagnosis does nothing if diagnosis is nil.
 func addDiagnosis(o *page.Opening, diagnosis *Diagnosis) {
 	if diagnosis == nil {
 		return
@@ -56,19 +56,12 @@ func (t ChangeTable) render() g.Node {
 		if c.Meets {
 			style = page.Good
 		}
-		return h.Tr(h.Th(
-			h.Scope("row"),
-			h.Code(g.Text(c.Flags)),
-			g.If(c.Price != "", h.Small(g.Text("Trade-off: "+c.Price+"."))),
-		),
-			g.Map(c.Cells[:last], func(text string) g.Node {
-				return page.HTMLCell(page.Cell{Text: text})
-			}),
+		return h.Tr(
+			h.Th(h.Scope("row"), h.Code(g.Text(c.Flags)),
+				g.If(c.Price != "", h.Small(g.Text("Trade-off: "+c.Price+".")))),
+			g.Map(c.Cells[:last], func(text string) g.Node { return page.HTMLCell(page.Cell{Text: text}) }),
 			page.HTMLCell(page.Cell{Text: c.Cells[last], Style: style}))
 	}
 	head := func(text string) g.Node { return h.Th(h.Scope("col"), page.Prose(text)) }
-	return h.Table(
-		h.THead(h.Tr(g.Map(t.Head, head))),
-		h.TBody(g.Map(t.Rows, row)),
-	)
+	return h.Table(h.THead(h.Tr(g.Map(t.Head, head))), h.TBody(g.Map(t.Rows, row)))
 }

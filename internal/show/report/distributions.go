@@ -62,7 +62,7 @@ func tailCurve(values []float64) (points [][2]float64) {
 		return nil
 	}
 
-	// On the tail axis, x stands for the quantile 1 - 10^-x: 1 is p90, and 2 is p99.
+	// On the tail axis, x is the quantile 1 - 10^-x: 1 is p90, and 2 is p99.
 	for k := range int(math.Ceil(perDecade*max(1, math.Log10(2*float64(len(sorted)))))) + 1 {
 		x := float64(k) / perDecade
 		points = append(points, [2]float64{x, stats.Quantile(sorted, 1-math.Pow(10, -x))})

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// findings lists the findings of all runs. Among several systems, it names those that have each.
+// findings lists the findings of all runs. With several systems, each finding names the systems that have it.
 func (rep *Report) findings() metrics.Findings {
 	var sources []findingSource
 	var pools []metrics.Deployment
@@ -23,7 +23,8 @@ func (rep *Report) findings() metrics.Findings {
 	return findings
 }
 
-// findingsOfMany lists the findings of the sides of many comparisons. Those of a comparison count as its new side's.
+// findingsOfMany lists the findings of the sides of many comparisons. A comparison's own findings are attributed to its
+// new side.
 func findingsOfMany(results []*compare.Result) metrics.Findings {
 	var sources []findingSource
 	add := func(name string, findings ...metrics.Finding) {
@@ -48,8 +49,8 @@ type findingSource struct {
 	findings metrics.Findings
 }
 
-// attributeFindings lists each finding once, after the names of the sources that have it. Of many sources' findings
-// with the same code, the first stands for the others.
+// attributeFindings lists each finding once, after the names of the sources that have it. With more than maxShownInFull
+// sources, findings of the same code and weight are merged into the first, which then names the other sources too.
 func attributeFindings(sources []findingSource) (findings metrics.Findings) {
 	var names, similarIn [][]string // by finding
 	for _, s := range sources {

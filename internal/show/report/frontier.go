@@ -15,9 +15,7 @@ func (rep *Report) systemNames() (names []string, severalLoads bool) {
 	if !rep.hasSeveralRuns() {
 		return nil, false
 	}
-	severalLoads = rep.anyRun(func(r *run) bool {
-		return r.Digest() != rep.runs[0].Digest()
-	})
+	severalLoads = rep.anyRun(func(r *run) bool { return r.Digest() != rep.runs[0].Digest() })
 	labels := rep.settingLabels(func(key string) bool {
 		severalLoads = severalLoads || page.IsLoad(key)
 		return !page.IsLoad(key)
@@ -28,12 +26,13 @@ func (rep *Report) systemNames() (names []string, severalLoads bool) {
 	return names, severalLoads
 }
 
-// usdPerGPUHour returns the US$ of a GPU-hour, or NaN.
+// usdPerGPUHour returns the price from the options, or else the run's own, or NaN.
 func (rep *Report) usdPerGPUHour(r *run) float64 {
 	return cmp.Or(rep.options.USDPerGPUHour, r.Figure(summarykey.ScalingUSD)/r.Figure(summarykey.GPUHours))
 }
 
-// meanGPUs returns the mean number of GPUs of a run.
+// meanGPUs averages a run's GPU count over time. If the run records none, it returns the count from the options, or
+// NaN.
 func (rep *Report) meanGPUs(r *run) float64 {
 	if n := r.Figure(summarykey.GPUHours) * 3.6e6 / r.Figure(summarykey.DurationMs); n > 0 {
 		return n
@@ -58,7 +57,6 @@ func (rep *Report) taskPoint(r *run) [2]float64 {
 
 func (rep *Report) pricePoint(r *run) [2]float64 {
 	tokens, price := rep.tokenPoint(r), rep.usdPerGPUHour(r)
-
 	// One token per second is 0.0036 million tokens per hour.
 	return [2]float64{tokens[0], price / (tokens[1] * 0.0036)}
 }
@@ -92,7 +90,7 @@ func (rep *Report) frontierPlots() []page.Plot {
 	}
 }
 
-// frontierSeries returns one series per system. better is 1 if a larger y is better, else −1.
+// frontierSeries returns one series per system. ySign is 1 if a larger y is better, else −1.
 func (rep *Report) frontierSeries(
 	systems []string, point func(*run) [2]float64, ySign float64,
 ) (series []page.Series) {
@@ -117,11 +115,7 @@ func (rep *Report) frontierSeries(
 		if k < 0 {
 			k, series = len(series), append(series, page.Series{Name: name, Colour: r.colour})
 		}
-		series[k].Marks = append(series[k].Marks, page.Mark{
-			Name: r.Name,
-			Run:  r.number,
-			At:   xy,
-		})
+		series[k].Marks = append(series[k].Marks, page.Mark{Name: r.Name, Run: r.number, At: xy})
 	}
 
 	for k := range series {

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// detailKey matches the keys that come with a choice, such as the thresholds of a scaling policy.
+// detailKey matches the keys that refine another setting, such as the thresholds of a scaling policy.
 var detailKey = regexp.MustCompile(
 	`^(scaling|router|global_router|transfer|faults)\.|^(name|input_length_m..|topology)$`)
 
@@ -36,7 +36,8 @@ func topicOf(key string) string {
 	return cmp.Or(tunable.Lookup(rest).Topic, page.PlainSection.ReplaceAllString(rest, ""))
 }
 
-// describeSetting describes a setting of the run. isDetail reports that another setting usually stands for it.
+// describeSetting returns a phrase for a setting of the run. isDetail is set if the setting refines another one, which
+// is usually enough for a label.
 func (r *run) describeSetting(key, value string) (text string, isDetail bool) {
 	bucket, pool, rest := tunable.Split(key)
 	if bucket != "" {
@@ -78,13 +79,13 @@ func (l settingsLabel) String() string {
 	return strings.Join(slices.Concat(parts, l.details), ", ")
 }
 
-// parts lists the settings as they stand after the word "with".
+// parts lists the settings in the form that follows the word "with".
 func (l settingsLabel) parts() []string {
 	return slices.Concat(l.main, page.AppendNew(nil, page.ListOf(l.faults)), l.details)
 }
 
-// settingLabels describes, for each run, the settings that its user chose and that vary between the runs. It
-// considers the keys that keep accepts. Details appear only where they alone tell two runs apart.
+// settingLabels describes, for each run, the settings that its user chose and that vary between the runs. It considers
+// the keys for which includeKey returns true. Details appear only where nothing else tells two runs apart.
 func (rep *Report) settingLabels(includeKey func(key string) bool) []settingsLabel {
 	labels := make([]settingsLabel, len(rep.runs))
 	details := make([][]string, len(rep.runs))

@@ -41,7 +41,8 @@ func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
 	return plots
 }
 
-// addTargets adds lines to a plot of latencies that has data, and chooses the scale that shows both.
+// addTargets adds SLO lines to a plot of latencies, unless the plot is empty. It makes the y axis logarithmic if the
+// values span more than a factor of 10.
 func addTargets(p *page.Plot, lines []page.Series) {
 	if p.Series != nil {
 		p.Series = append(p.Series, lines...)
@@ -71,7 +72,7 @@ func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []pa
 	return lines
 }
 
-// boundOn returns the common bound on a latency, or nil.
+// boundOn returns an SLO's bound on a latency, or nil. It ignores the bounds of single classes.
 func boundOn(l *compare.Latency, sla *metrics.SLA) *float64 {
 	switch l {
 	case compare.TTFT:
@@ -84,8 +85,8 @@ func boundOn(l *compare.Latency, sla *metrics.SLA) *float64 {
 	return nil
 }
 
-// binnedQuantiles returns a quantile of the values in bins of equal length, and the outline from it down to the
-// median. It rounds as the packed data does, so that assets/time.js finds the same.
+// binnedQuantiles returns a quantile of the values in time bins of equal length, and the outline of the band between
+// that quantile and the median. It rounds as the packed data does, so that assets/time.js computes the same lines.
 func binnedQuantiles(timesMs, values []float64, quantile, fromMs, toMs float64) (line, band [][2]float64) {
 	roundAsPacked := func(ms float64) float64 { return math.Round(ms/timeUnitMs) / (1 / timeUnitMs) }
 	bins := make([][]float64, int(max(1, min(timePoints/3, (toMs-fromMs)/1000))))
@@ -122,12 +123,7 @@ func (r *run) readFaults() (faults []page.Event, err error) {
 		if kind := t.Texts("order").At(i); !math.IsNaN(ms) &&
 			slices.Contains([]string{"crash", "hang", "slow", "restart"}, kind) {
 			detail := faultName(kind) + " of " + names[i] + " at " + page.Clock(ms)
-			faults = append(faults, page.Event{
-				AtMs:   ms,
-				Name:   faultName(kind),
-				Detail: detail,
-				Run:    r.number,
-			})
+			faults = append(faults, page.Event{AtMs: ms, Name: faultName(kind), Detail: detail, Run: r.number})
 		}
 	}
 	return faults, err
@@ -135,15 +131,13 @@ func (r *run) readFaults() (faults []page.Event, err error) {
 
 func faultName(kind string) string { return strings.Replace(kind, "slow", "slowdown", 1) }
 
-// faultMarks lists the faults of all runs. Of a run's faults that a plot could not tell
-// apart, it keeps the first.
+// faultMarks lists the faults of all runs. If faults of one run are too close to tell apart in a plot, it keeps the
+// first.
 func (rep *Report) faultMarks(x page.Axis) (marks []page.Event) {
 	for _, r := range rep.runs {
 		lastMarkMs := math.Inf(-1)
 		for _, f := range r.faultEvents {
-			if f.AtMs-lastMarkMs >= (x.To-x.From)/timePoints &&
-				f.AtMs >= x.From &&
-				f.AtMs <= x.To {
+			if f.AtMs-lastMarkMs >= (x.To-x.From)/timePoints && f.AtMs >= x.From && f.AtMs <= x.To {
 				if rep.hasSeveralRuns() {
 					f.Name, f.Detail = f.Name+" in "+r.Name, r.Name+": "+f.Detail
 				}

@@ -38,7 +38,8 @@ func (rep *Report) showsChanges() bool {
 	return len(rep.comparisons) > 0 && len(rep.comparisons) < maxShownInFull
 }
 
-// changeSize measures a change alike in both directions. One from zero, or to or from infinity, is the largest.
+// changeSize returns the absolute logarithm of a figure's ratio, so that halving and doubling have the same size. A
+// change from zero, or to or from infinity, has an infinite size.
 func changeSize(f compare.Figure) float64 {
 	switch {
 	case f.Ratio.Known():
@@ -110,16 +111,14 @@ func (rep *Report) describeChange(c *compare.Result) string {
 		case base == "":
 			return "With " + strings.Join(rep.systems[1].settings.parts(), ", ")
 		default:
-			return "With " + insteadOf(
-				rep.systems[1].settings.parts(),
-				rep.systems[0].settings.parts(),
-			)
+			return "With " + insteadOf(rep.systems[1].settings.parts(), rep.systems[0].settings.parts())
 		}
 	}
 	return "From " + c.Base.Name + " to " + c.New.Name
 }
 
-// insteadOf contrasts two lists of settings. Single ones share their last words: 2 instances instead of 4.
+// insteadOf contrasts two lists of settings. If each has one entry, their common last words appear once: "2 instances
+// instead of 4".
 func insteadOf(changed, base []string) string {
 	if len(changed) == 1 && len(base) == 1 {
 		now, before := strings.Fields(changed[0]), strings.Fields(base[0])
@@ -132,7 +131,7 @@ func insteadOf(changed, base []string) string {
 	return strings.Join(changed, " and ") + " instead of " + strings.Join(base, " and ")
 }
 
-// isExact reports whether two simulations show exactly what happens on their trace, although it allows no
+// isExact reports whether two simulations show exactly what happens on their trace, although the trace allows no
 // verdict on other traffic.
 func isExact(c *compare.Result) bool {
 	sameWork := c.SameWork &&
@@ -165,8 +164,9 @@ func largestEffect(c *compare.Result) *compare.Figure {
 	return nil
 }
 
-// priceEffect describes the change of the price of an hour if both fleets have one and keep their size. The cost of
-// such a run also counts the time in which its queues drain. For other fleets, and for a batch job, it is [costEffect].
+// priceEffect describes the change of the hourly price if both fleets have a price and a fixed size. The total cost of
+// such a run would also count the time in which its queues drain. For other fleets, and for a batch job, it returns
+// [costEffect].
 func (rep *Report) priceEffect(c *compare.Result) string {
 	if len(rep.systems) != 2 ||
 		rep.anyRun((*run).wasResized) ||
@@ -184,7 +184,8 @@ func (rep *Report) priceEffect(c *compare.Result) string {
 	return "the price of an hour " + describeRatio(changed/base)
 }
 
-// costEffect describes the change of the cost of the same work, or else of its GPU time. It is "" without one.
+// costEffect describes the change of the run's cost, or else of its GPU time. It returns "" if the work differs, or if
+// neither changed noticeably.
 func costEffect(c *compare.Result) (text string) {
 	for _, f := range c.Figures {
 		switch {
@@ -198,7 +199,7 @@ func costEffect(c *compare.Result) (text string) {
 	return text
 }
 
-// describeRatio describes the ratio of a new value to an old one.
+// describeRatio turns new ÷ old into a phrase such as "rises by 20 %".
 func describeRatio(ratio float64) string {
 	switch {
 	case ratio >= 2.5:
@@ -269,11 +270,7 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 		anyTested = anyTested || f.Verdict == compare.NotShown || f.Verdict == compare.Same
 	}
 
-	base := human.Join(
-		", judged by ",
-		human.Join(" at ", c.Base.Name, c.Load),
-		page.ListOf(decidingLabels),
-	)
+	base := human.Join(", judged by ", human.Join(" at ", c.Base.Name, c.Load), page.ListOf(decidingLabels))
 	subject := c.New.Name
 	if exact {
 		subject = "On this trace, " + subject

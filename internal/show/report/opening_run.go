@@ -55,11 +55,10 @@ func (rep *Report) opening() *page.Opening {
 	return o
 }
 
-// errorRange says what real servers would show, or returns "". Older versions stored that only in words.
+// errorRange describes the range expected on real servers, or returns "". Older versions stored it only as text.
 func (r *run) errorRange() string {
 	var e *metrics.Expected
-	if json.Unmarshal([]byte(r.Summary.Get(summarykey.Expected).Raw), &e) == nil ||
-		len(r.Info.Expected) == 0 {
+	if json.Unmarshal([]byte(r.Summary.Get(summarykey.Expected).Raw), &e) == nil || len(r.Info.Expected) == 0 {
 		return page.RangeOf(e)
 	}
 	return "Real servers: " + strings.Join(r.Info.Expected, "; ") + "."
@@ -82,7 +81,7 @@ func (r *run) hardware() page.Hardware {
 	return hardware
 }
 
-// namedGPUs is like [Report.meanGPUs], but NaN for a simulation whose instances stand for no GPU.
+// namedGPUs is like [Report.meanGPUs], but NaN for a simulation that names no GPU type.
 func (rep *Report) namedGPUs(r *run) float64 {
 	if !r.IsLive() && r.hardware().GPUs == nil {
 		return math.NaN()
@@ -188,7 +187,7 @@ func (r *run) attainment() float64 {
 	return float64(m.Good) / float64(m.Calls) // older versions did not store it
 }
 
-// weakestClass returns the class that attained least, if it attained less than the whole run.
+// weakestClass returns the class with the lowest SLO attainment. name is "" unless that is below the whole run's.
 func (r *run) weakestClass() (name string, lowest float64) {
 	lowest = r.attainment()
 	for _, class := range r.Summary.Get(summarykey.PerClass).Array() {
@@ -204,7 +203,7 @@ func (r *run) isSaturated() bool { return r.Summary.Get(summarykey.Saturated).Bo
 // requiredPercent formats the attainment that the SLO requires.
 func (r *run) requiredPercent() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
-// verdict judges the stored summary. One that cannot be read has measured nothing.
+// verdict checks the stored summary against the SLO. It returns [slo.Unmeasured] if the summary cannot be decoded.
 func (r *run) verdict() slo.Verdict {
 	s := r.Decode()
 	if s == nil {
@@ -319,12 +318,12 @@ func (r *run) taskMs() float64 {
 	return r.Figure(summarykey.TasksMeanMakespanMs)
 }
 
-// judgesAttainment reports whether attainments get a verdict. Those of compared systems get one only against
-// a required attainment that the user chose.
+// judgesAttainment reports whether attainments are marked as meeting or missing the SLO. With several systems, that
+// needs a required attainment that the user chose.
 func (rep *Report) judgesAttainment() bool { return len(rep.systems) == 1 || rep.hasExplicitAttain() }
 
-// sloPercentile names the percentile that stands for the fraction of the requests which the SLO asks for. It is ""
-// unless all runs are judged, and by the same one.
+// sloPercentile names the percentile that matches the required attainment, such as "p99" for 99 %. It returns "" unless
+// [Report.judgesAttainment] is true and all runs have an SLO with the same percentile.
 func (rep *Report) sloPercentile() string {
 	percentileOf := func(r *run) string {
 		return (&study.Target{SLA: r.Targets(), Attain: r.target.Attain}).Percentile()
@@ -337,8 +336,9 @@ func (rep *Report) sloPercentile() string {
 	return first
 }
 
-// tailPercentile names the percentile that the page shows beside the bounds of the SLO. Beside the changes between
-// a few systems, it is the one that gets their verdicts.
+// tailPercentile names the percentile that the page shows beside the bounds of the SLO. Without a
+// [Report.sloPercentile] it is p99, or p90 if the page shows the changes between a few systems, whose verdicts are on
+// p90.
 func (rep *Report) tailPercentile() string {
 	if rep.showsChanges() {
 		return cmp.Or(rep.sloPercentile(), "p90")
@@ -357,8 +357,8 @@ func (rep *Report) meanCosts(group []*run) (perHour, perMillion float64) {
 	if stored := meanMetric(group, summarykey.USDPerMillionOutputTokens); rep.options.USDPerGPUHour == 0 && stored > 0 {
 		return perHour, stored
 	}
-	return perHour, perHour * meanMetric(group, summarykey.DurationMs) /
-		3.6e6 / (meanMetric(group, summarykey.TotalOutputTokens) / 1e6)
+	return perHour, perHour * meanMetric(group, summarykey.DurationMs) / 3.6e6 /
+		(meanMetric(group, summarykey.TotalOutputTokens) / 1e6)
 }
 
 func meanOf(group []*run, metric func(*run) float64) (sum float64) {

@@ -23,7 +23,7 @@ type system struct {
 	runs     []*run
 }
 
-// label names a system whose metrics are shown.
+// label returns the system's name, with a remark if its metrics are means over several runs.
 func (s *system) label() string {
 	if len(s.runs) > 1 {
 		return fmt.Sprintf("%s, mean of %d runs", s.name, len(s.runs))
@@ -80,8 +80,8 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 		opening.Lead = "Each run was offered " + first.describeTraffic() + ". "
 	}
 
-	// The title names the load as precisely as all runs agree on it. So far, opening.Lead is empty unless their traffic is
-	// the same.
+	// The title names the load as precisely as all runs agree on it. So far, opening.Lead is empty unless their traffic
+	// is the same.
 	if page.All(rep.runs, func(r *run) bool { return r.describeLoad() == first.describeLoad() }) ||
 		(opening.Lead != "" && len(systems) == 1) {
 		opening.Title += " " + first.describeLoad()
@@ -125,8 +125,8 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 	return opening
 }
 
-// describePrices gives the price of an hour: of two systems in their order, and of more as a range. It is "" unless all
-// have one.
+// describePrices gives the hourly price: as a change if there are two systems, and otherwise as a range. It returns ""
+// unless all systems have a price.
 func (rep *Report) describePrices() string {
 	var usd []float64
 	for _, s := range rep.systems {
@@ -151,7 +151,6 @@ func (rep *Report) describeDifferences() string {
 	return "The runs have the same configuration."
 }
 
-// differingTopics names what the runs differ in.
 func (rep *Report) differingTopics() (topics []string) {
 	for _, choices := range compare.VaryingUserSettings(plainRuns(rep.runs)) {
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
@@ -180,9 +179,7 @@ func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	switch {
 	case target.Headline == "":
 	// The SLO verdict leads if it picks one system, because the faster system may not be the one to take.
-	case rep.hasExplicitAttain() &&
-		picksOne &&
-		sameTraffic(systems) &&
+	case rep.hasExplicitAttain() && picksOne && sameTraffic(systems) &&
 		!slices.ContainsFunc(rep.comparisons, isUndecidedLive):
 		if answer.Reasons == nil {
 			answer.Reasons = []string{answer.Headline + "."}
@@ -205,11 +202,10 @@ func isUndecidedLive(c *compare.Result) bool {
 
 // hasExplicitAttain reports whether the user said which fraction of the requests must meet the bounds.
 func (rep *Report) hasExplicitAttain() bool {
-	return rep.options.Attain > 0 ||
-		rep.anyRun(func(r *run) bool { return r.Targets().Attain != nil })
+	return rep.options.Attain > 0 || rep.anyRun(func(r *run) bool { return r.Targets().Attain != nil })
 }
 
-// describeAttainments says which fraction of the requests kept the bounds, without judging it.
+// describeAttainments gives the systems' SLO attainments, without a verdict.
 func (rep *Report) describeAttainments(systems []system) string {
 	var attainments []float64
 	var bounds, perSystem []string
@@ -228,17 +224,15 @@ func (rep *Report) describeAttainments(systems []system) string {
 		text += bounds[0]
 	}
 	if len(perSystem) > maxCards {
-		return text + " is " +
-			formatRange(
-				page.FormatAttainment(new(slices.Min(attainments))),
-				page.FormatAttainment(new(slices.Max(attainments))),
-			) + "."
+		return text + " is " + formatRange(
+			page.FormatAttainment(new(slices.Min(attainments))),
+			page.FormatAttainment(new(slices.Max(attainments)))) + "."
 	}
 	return text + " is " + page.ListOf(perSystem) + "."
 }
 
-// targetAnswer says which systems meet their targets. It has no headline if none has targets. picksOne reports that
-// all have the same targets, and that only one meets them or one does so at the least cost.
+// targetAnswer says which systems meet their SLO. The answer has no headline if no system has an SLO. picksOne is set
+// if all have the same SLO and there is one winner: the only system that meets it, or the clearly cheapest that does.
 func (rep *Report) targetAnswer(systems []system) (answer page.Answer, picksOne bool) {
 	var targets, names []string
 	var withSLO, meetingSLO []system
@@ -289,8 +283,7 @@ func (rep *Report) targetAnswer(systems []system) (answer page.Answer, picksOne 
 func sameTraffic(systems []system) bool {
 	first := systems[0].runs[0]
 	return page.All(systems, func(s system) bool {
-		return s.runs[0].Digest() == first.Digest() &&
-			s.runs[0].describeLoad() == first.describeLoad()
+		return s.runs[0].Digest() == first.Digest() && s.runs[0].describeLoad() == first.describeLoad()
 	})
 }
 
@@ -313,9 +306,7 @@ func (rep *Report) cheapestClause(systems []system) string {
 	sorted := slices.SortedStableFunc(slices.Values(systems), func(a, b system) int {
 		return cmp.Compare(cost(a), cost(b))
 	})
-	if !sameTraffic(systems) ||
-		!page.All(systems, comparable) ||
-		cost(sorted[0]) > 0.995*cost(sorted[1]) {
+	if !sameTraffic(systems) || !page.All(systems, comparable) || cost(sorted[0]) > 0.995*cost(sorted[1]) {
 		return ""
 	}
 	return "; " + sorted[0].name + " costs least"

@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
-// timeSeries is a quantity over time: samples of the fleet or, without them, a rate of events.
+// timeSeries is a quantity to plot over time. Either samples returns its values at the fleet's sampling times, or
+// events returns the times of the events whose rate is plotted.
 type timeSeries struct {
 	key, title, unit, help string
 	samples, events        func(*run) []float64
@@ -16,12 +17,10 @@ type timeSeries struct {
 var allTimeSeries = []timeSeries{
 	{"instances", "instances in the fleet", "count", "instances that serve requests",
 		func(r *run) []float64 { return r.fleetSamples.Instances }, nil},
-	{"offered", "requests offered per second", "", "arrivals", nil, func(r *run) []float64 {
-		return r.Requests.Numbers("arrival_ms")
-	}},
-	{"completed", "requests completed per second", "", "ends of completed requests", nil, func(r *run) []float64 {
-		return r.OfCompleted("end_ms", math.NaN())
-	}},
+	{"offered", "requests offered per second", "", "arrivals",
+		nil, func(r *run) []float64 { return r.Requests.Numbers("arrival_ms") }},
+	{"completed", "requests completed per second", "", "ends of completed requests",
+		nil, func(r *run) []float64 { return r.OfCompleted("end_ms", math.NaN()) }},
 	{"waiting", "requests waiting", "", "sent to an instance and not running",
 		func(r *run) []float64 { return r.fleetSamples.Waiting }, nil},
 	{"running", "requests running", "", "admitted by a scheduler",
@@ -30,7 +29,7 @@ var allTimeSeries = []timeSeries{
 		func(r *run) []float64 { return r.fleetSamples.KVShare }, nil},
 }
 
-// timeSpan returns the interval from the first arrival of any run to the last end.
+// timeSpan returns the interval that covers the requests and the fleet samples of all runs. It is at least 1 ms long.
 func (rep *Report) timeSpan() (fromMs, toMs float64) {
 	fromMs = math.Inf(1)
 	for _, r := range rep.runs {

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// maxShownInFull is the number of runs or comparisons up to which text gives all tables for each.
+// maxShownInFull is the number of systems or comparisons up to which text output gives all tables for each.
 const maxShownInFull = 3
 
 // overviewColumn is a metric of a system in the overview. value is NaN where the system lacks it.
@@ -109,7 +109,7 @@ func (rep *Report) overviewTables() []page.Table {
 	o := rep.openingOfSeveral()
 	t := rep.overviewTable()
 	t.Title = o.Lead
-	if rep.comparisons == nil { // else the answer has them
+	if rep.comparisons == nil { // otherwise comparisonAnswer gives the reasons
 		t.Note = strings.Join(o.Answer.Reasons, " ")
 	}
 	return []page.Table{
@@ -165,8 +165,7 @@ func changesTable(results []*compare.Result) page.Table {
 			}
 			f := &r.Figures[k]
 			base = append(base, page.Cells(formatNumber(f.Base, f.Unit), "")...)
-			changed = append(changed,
-				page.Cells(formatNumber(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
+			changed = append(changed, page.Cells(formatNumber(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
 		}
 
 		if r.Load != "" {
@@ -187,9 +186,7 @@ func changesTable(results []*compare.Result) page.Table {
 // shortVerdict sums up a comparison in a cell.
 func shortVerdict(r *compare.Result) page.Cell {
 	anyPrimary := func(holds func(compare.Verdict) bool) bool {
-		return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool {
-			return f.Primary && holds(f.Verdict)
-		})
+		return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Primary && holds(f.Verdict) })
 	}
 	better := anyPrimary(compare.Verdict.Better)
 	worse := anyPrimary(compare.Verdict.Worse)

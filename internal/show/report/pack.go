@@ -26,7 +26,7 @@ type packedColumn struct {
 	N      int     `json:"n"`
 }
 
-// timeUnitMs is the resolution of drawn times, in ms. Printed figures do not come from these columns.
+// timeUnitMs is the resolution of drawn times, in ms. Numbers in the text do not come from packed columns.
 const timeUnitMs = 0.01
 
 type columnPacker struct {
@@ -74,11 +74,7 @@ func (p *columnPacker) packTexts(name string, n int, textAt func(int) string) {
 	for i := range n {
 		p.data = append(append(p.data, strings.ReplaceAll(textAt(i), "\n", " ")...), '\n')
 	}
-	p.columns = append(p.columns, packedColumn{
-		Name:   name,
-		Offset: offset,
-		N:      len(p.data) - offset,
-	})
+	p.columns = append(p.columns, packedColumn{Name: name, Offset: offset, N: len(p.data) - offset})
 }
 
 // packDictionary stores a dictionary-encoded text column and returns each row's code.
@@ -161,10 +157,7 @@ func (p *columnPacker) packTasks(taskOf, arrival, end []float64) {
 	}
 	p.packNumbers(packedColumn{Name: "taskStart", Unit: timeUnitMs, Delta: true}, starts)
 	p.packNumbers(packedColumn{Name: "taskEnd", Unit: timeUnitMs, Delta: true}, ends)
-	p.packNumbers(
-		packedColumn{Name: "taskLane", Unit: 1},
-		assignLanes(make([]float64, len(starts)), starts, ends),
-	)
+	p.packNumbers(packedColumn{Name: "taskLane", Unit: 1}, assignLanes(make([]float64, len(starts)), starts, ends))
 }
 
 // assignLanes gives each interval the first free lane of its group.

@@ -15,7 +15,7 @@ import (
 //go:embed assets/*.js
 var scripts embed.FS
 
-// pageScript joins the scripts into one, in which they share their names.
+// pageScript concatenates the scripts, so that they share one scope.
 func pageScript() string {
 	var script []byte
 	files, _ := scripts.ReadDir("assets") // embedded files cannot fail to read
@@ -82,11 +82,8 @@ func (rep *Report) header(o *page.Opening) g.Node {
 			h.Aria("label", "Switch between light and dark"),
 			g.Text("◐"),
 		)),
-		g.If(rep.hasSeveralRuns(), h.Div(
-			h.ID("legend"),
-			page.Labelled("group", "Runs shown"),
-			g.Map(rep.runs, toggle),
-		)),
+		g.If(rep.hasSeveralRuns(),
+			h.Div(h.ID("legend"), page.Labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
 	}
 }
 
@@ -112,11 +109,7 @@ func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 
 	var p columnPacker
 	for _, r := range rep.runs {
-		d.Runs = append(d.Runs, pageRun{
-			r.Name,
-			r.number,
-			p.packRun(r, rep.keyLatencies(), rep.tailQuantile()),
-		})
+		d.Runs = append(d.Runs, pageRun{r.Name, r.number, p.packRun(r, rep.keyLatencies(), rep.tailQuantile())})
 	}
 	d.Packed, err = p.encode()
 	return d, err

@@ -45,7 +45,8 @@ var tierMetrics = []summaryMetric{
 	{"storage.used_gib", "used GiB", "", "what they held at the end"},
 }
 
-// placementTables shows routing decisions, buckets, pools, tiers and instances where a run has more than one.
+// placementTables shows each run's routing decisions and cache tiers if it has any, and its buckets, pools and
+// instances where it has more than one.
 func (rep *Report) placementTables() (tables []page.Table) {
 	for _, r := range rep.runs {
 		add := func(title string, t page.Table) {
@@ -112,11 +113,10 @@ func (r *run) routingTable() page.Table {
 		Head: page.Cells("why this bucket", "why this instance", "decisions", "mean regret"),
 		Note: "reprise explain RUN REQUEST shows a single decision.",
 	}
-	t.Head[1].Style, t.Head[3].Help = page.Words,
-		"cached prompt blocks on the best instance minus those on the chosen one"
+	t.Head[1].Style, t.Head[3].Help =
+		page.Words, "cached prompt blocks on the best instance minus those on the chosen one"
 	for _, d := range r.routingDecisions {
-		row := page.Cells(cmp.Or(d.GlobalReason, human.Missing),
-			cmp.Or(d.LocalReason, human.Missing),
+		row := page.Cells(cmp.Or(d.GlobalReason, human.Missing), cmp.Or(d.LocalReason, human.Missing),
 			human.Count(float64(d.Count)), formatQuantity(d.RegretBlocks/float64(d.Count), "blocks"))
 		row[1].Style = page.Words
 		t.Add(row...)

@@ -36,9 +36,9 @@ func (rep *Report) pagePlots() (shown []page.Plot, flatNote string) {
 	return shown, flatNote
 }
 
-// plotWeights weighs the plots over time by their keys. What failed comes first: a growing queue,
-// lost requests, and the latencies by the fraction that missed their bounds. Then follows what can explain
-// a failure. Plots without a weight keep their order.
+// plotWeights returns a weight by plot key; heavier plots come first. The heaviest show a failure: a growing queue,
+// lost requests, and the latencies, ordered by the fraction of requests that missed their bounds. Next come the plots
+// that can explain a failure. Plots without a weight keep their order.
 func (rep *Report) plotWeights() map[string]float64 {
 	const (
 		bounded  = 1 // a latency that has a target

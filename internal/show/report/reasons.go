@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// outcomeInWords words the key of an outcome, such as "rejected: needs_blocks", and returns any other text as it is.
+// outcomeInWords replaces the reason code in an outcome, such as "rejected: needs_blocks", with its description. It
+// returns any other text unchanged.
 func outcomeInWords(text string) string {
 	status, code, _ := strings.Cut(text, ": ")
 	if !slices.Contains(metrics.Reasons(), code) {

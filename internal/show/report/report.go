@@ -58,12 +58,10 @@ func New(groups [][]*runs.Run, o Options) (*Report, error) {
 		}
 		rep.comparisons = append(rep.comparisons, results...)
 	}
-	return rep, runs.Parallel(len(rep.runs), func(i int) error {
-		return rep.runs[i].readDetails()
-	})
+	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].readDetails() })
 }
 
-// newReport sorts runs into systems, and chooses the percentile by which those are compared.
+// newReport sorts runs into systems, and chooses the percentile by which the systems are compared.
 func newReport(groups [][]*runs.Run, o Options) *Report {
 	rep := &Report{options: o}
 	for i, group := range groups {
@@ -72,12 +70,7 @@ func newReport(groups [][]*runs.Run, o Options) *Report {
 				r.Reprice(o.USDPerGPUHour)
 			}
 			target := study.Target{Attain: cmp.Or(o.Attain, r.Targets().Share())}
-			rep.runs = append(rep.runs, &run{
-				Run:    r,
-				number: len(rep.runs) + 1,
-				group:  i,
-				target: target,
-			})
+			rep.runs = append(rep.runs, &run{Run: r, number: len(rep.runs) + 1, group: i, target: target})
 		}
 	}
 
@@ -117,7 +110,7 @@ func (r *run) readDetails() (err error) {
 
 func (rep *Report) anyRun(has func(*run) bool) bool { return slices.ContainsFunc(rep.runs, has) }
 
-// Tables lists the main tables, for a terminal or Markdown. Many systems get a single one.
+// Tables lists the main tables, for a terminal or Markdown. Many systems get one overview table instead.
 func (rep *Report) Tables() []page.Table {
 	if len(rep.systems) > maxShownInFull {
 		return rep.overviewTables()
@@ -147,8 +140,7 @@ func (rep *Report) comparisonTables() (tables [][]page.Table) {
 		list := ComparisonTables(&brief, false)
 		list[0].Title = comparisonTitle(c)
 		if len(c.New.Runs) == 1 {
-			list[0].Run = 1 +
-				slices.IndexFunc(rep.runs, func(r *run) bool { return r.Name == c.New.Name })
+			list[0].Run = 1 + slices.IndexFunc(rep.runs, func(r *run) bool { return r.Name == c.New.Name })
 		}
 		tables = append(tables, list)
 	}

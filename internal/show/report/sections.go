@@ -25,8 +25,7 @@ func (rep *Report) sections(distributions, overTime []page.Plot, flatNote string
 		rep.timeSection(overTime, flatNote),
 		g.If(!frontierLeads, frontierSection(rep.detailSection, rep.frontierPlots())),
 		rep.metricsSection(),
-		g.If(len(outcomes) > 0,
-			page.Section("ends", "How requests ended", g.Map(outcomes, page.HTMLTable))),
+		g.If(len(outcomes) > 0, page.Section("ends", "How requests ended", g.Map(outcomes, page.HTMLTable))),
 		rep.detailSection("spread", "Latency of requests",
 			page.Paragraph("note",
 				"Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
@@ -41,7 +40,7 @@ func (rep *Report) sections(distributions, overTime []page.Plot, flatNote string
 	)
 }
 
-// detailSection renders a section that the page of a comparison folds.
+// detailSection renders a section that is collapsed if the page has a comparison.
 func (rep *Report) detailSection(id, title string, content ...g.Node) g.Node {
 	if rep.comparisons != nil {
 		return page.FoldedSection(id, title, content...)
@@ -55,8 +54,7 @@ func (rep *Report) memorySection() g.Node {
 		if len(rep.systems) == 1 {
 			s.name = ""
 		}
-		bars = append(bars,
-			page.MemoryBars(s.name, s.runs[0].colour, s.runs[0].Deployments())...)
+		bars = append(bars, page.MemoryBars(s.name, s.runs[0].colour, s.runs[0].Deployments())...)
 	}
 	return page.MemorySection("", bars)
 }
@@ -94,7 +92,8 @@ func (rep *Report) comparisonSection() g.Node {
 		content = append(content, page.Collapsible(i == 0, tables...))
 	}
 	section := page.FoldedSection
-	if slices.ContainsFunc(rep.comparisons, func(c *compare.Result) bool { return c.Groups != nil }) { // the user has asked for them
+	if slices.ContainsFunc(rep.comparisons, func(c *compare.Result) bool { return c.Groups != nil }) {
+		// The user has asked for groups of requests, so they must be visible.
 		section = page.Section
 	}
 	return g.If(content != nil, section("comparison", "The comparison in full", content))
@@ -122,7 +121,7 @@ func (rep *Report) partsSection() g.Node {
 		g.If(len(parts.Groups) == 0, page.Paragraph("empty", parts.Empty)))
 }
 
-// renderTaskBars renders the mean time of tasks, or nothing if no run has split it.
+// renderTaskBars renders the parts of the mean task time, or nothing if no run has recorded them.
 func (rep *Report) renderTaskBars() g.Node {
 	bars := rep.taskTimeBars()
 	return g.If(bars != nil, g.Group{
@@ -154,13 +153,13 @@ func (rep *Report) timeSection(plots []page.Plot, flatNote string) g.Node {
 
 	return rep.detailSection("time", "Over time",
 		h.P(h.Class("note"), g.Text(note+". "),
-			h.Span(h.Class(scriptedClass+" wide"), g.Text(
-				"Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
+			h.Span(h.Class(scriptedClass+" wide"),
+				g.Text("Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
 		zoomable(page.Labelled("group", "Time series"), g.Map(plots, plot)),
 		page.Paragraph("note", flatNote))
 }
 
-// ganttView renders the container of the Gantt view.
+// ganttView renders the controls and the canvas on which the page's script draws the requests.
 func (rep *Report) ganttView() g.Node {
 	if !rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 }) {
 		return page.Paragraph("empty", rep.runs[0].whyEmpty())
@@ -206,7 +205,7 @@ func zoomable(content ...g.Node) g.Node {
 	return h.Div(h.Class("zoom"), h.TabIndex("0"), g.Group(content))
 }
 
-// htmlTile renders a name and a value as a tile.
+// htmlTile renders a table row whose two cells are a name and a value.
 func htmlTile(row []page.Cell) g.Node {
 	name, value := row[0], row[1]
 	return h.Div(

@@ -21,11 +21,7 @@ func (c Comparisons) ServerTables(baseAddress, newAddress string, inFull bool) [
 	r := c.Results[0]
 	answer := page.Table{Title: serversHeadline(r, baseAddress, newAddress)}
 	if inFull {
-		return slices.Concat(
-			[]page.Table{answer},
-			ComparisonTables(r, true),
-			[]page.Table{legendTable(r)},
-		)
+		return slices.Concat([]page.Table{answer}, ComparisonTables(r, true), []page.Table{legendTable(r)})
 	}
 
 	answer.AddText(workRow(r, false))
@@ -108,7 +104,7 @@ func serversHeadline(r *compare.Result, baseAddress, newAddress string) string {
 	return "These runs cannot show whether " + baseAddress + " or " + newAddress + " is faster."
 }
 
-// describeLead words the better value of a figure relative to the worse one, as in "40 % lower p90 TPOT".
+// describeLead describes the better value of a figure relative to the worse one, as in "40 % lower p90 TPOT".
 func describeLead(f compare.Figure, better, worse compare.Number) string {
 	direction := "lower"
 	if better > worse {

@@ -84,8 +84,7 @@ func (r *run) setupFacts() [][2]string {
 	engine, accuracy := "", ""
 	if live := r.Info.Live; live != nil {
 		for _, t := range live.Targets {
-			fleet = append(fleet, fmt.Sprintf("%s (%s)",
-				t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
+			fleet = append(fleet, fmt.Sprintf("%s (%s)", t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
 		}
 		engine = "outputs forced by: " + live.Force
 	} else if !r.IsLog() {
@@ -146,7 +145,7 @@ func (r *run) describeInstances() (size string, pools []string) {
 	}
 
 	scaling := r.Summary.Get(summarykey.Scaling)
-	if !scaling.Get("max_instances").Exists() { // versions without this metric had no scaling and no faults
+	if !scaling.Get("max_instances").Exists() { // versions without this key had no scaling and no faults
 		return human.Plural(r.Summary.Get(summarykey.NumInstances).Int(), "instance"), nil
 	}
 	size = human.Plural(scaling.Get("max_instances").Int(), "instance")
@@ -175,7 +174,7 @@ func (r *run) scalingPolicies() (policies []string) {
 	return slices.Compact(policies)
 }
 
-// describeFaults lists the first scheduled faults, and how many of all did not occur.
+// describeFaults lists the first few scheduled faults, and says how many faults did not occur.
 func (r *run) describeFaults() string {
 	const maxListed = 4
 	var list []string
@@ -192,8 +191,7 @@ func (r *run) describeFaults() string {
 		pool := strings.TrimSpace(f.Get("bucket").Str + " " + f.Get("pool").Str)
 		target = human.Join(" in ", target, pool)
 		kind := faultName(f.Get("kind").Str)
-		list = append(list, fmt.Sprintf("%s of %s at %s",
-			kind, target, human.Duration(f.Get("at_ms").Num)))
+		list = append(list, fmt.Sprintf("%s of %s at %s", kind, target, human.Duration(f.Get("at_ms").Num)))
 	}
 
 	if len(list) > maxListed {

@@ -19,7 +19,6 @@ import (
 // summaryMetric identifies a number in summary.json.
 type summaryMetric struct{ path, label, unit, definition string }
 
-// cell formats the metric for a run.
 func (m summaryMetric) cell(r *run) page.Cell { return m.cellOf(r.Summary, "", r) }
 
 // cellOf formats the metric from object, whose path in the run's summary is prefix.
@@ -83,8 +82,7 @@ func (rep *Report) runMetrics() (list []summaryMetric) {
 
 	// The first metric stays even if no run has it.
 	return slices.DeleteFunc(list, func(m summaryMetric) bool {
-		return m != list[0] &&
-			!rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(m.path)) })
+		return m != list[0] && !rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(m.path)) })
 	})
 }
 
@@ -114,9 +112,7 @@ func (rep *Report) rowAcrossRuns(first page.Cell, cellOf func(*run) page.Cell) [
 // tableByRun returns a table of metrics with a column for each run.
 func (rep *Report) tableByRun(rows ...summaryMetric) page.Table {
 	t := page.Table{
-		Head: rep.rowAcrossRuns(page.Cell{}, func(r *run) page.Cell {
-			return page.Cell{Text: r.Name}
-		}),
+		Head: rep.rowAcrossRuns(page.Cell{}, func(r *run) page.Cell { return page.Cell{Text: r.Name} }),
 	}
 	for _, m := range rows {
 		t.Add(rep.rowAcrossRuns(m.labelCell(), func(r *run) page.Cell { return m.cell(r) })...)
@@ -155,15 +151,9 @@ func (rep *Report) outcomeTables() []page.Table {
 		return nil
 	}
 
-	t := rep.tableByRun(summaryMetric{
-		summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent",
-	},
-		summaryMetric{
-			summarykey.AccountingCompleted,
-			"completed",
-			"count",
-			"latencies and rates describe only these requests",
-		})
+	t := rep.tableByRun(
+		summaryMetric{summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent"},
+		summaryMetric{summarykey.AccountingCompleted, "completed", "count", "latencies and rates describe only these requests"})
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		t.Add(rep.rowAcrossRuns(
 			page.Cell{Text: outcomeInWords(kind), Help: kind},
@@ -181,15 +171,13 @@ func topTenRows(values []float64) (rows []int) {
 			continue
 		}
 		rows = append(rows, i)
-		slices.SortStableFunc(rows, func(a, b int) int {
-			return cmp.Compare(values[b], values[a])
-		})
+		slices.SortStableFunc(rows, func(a, b int) int { return cmp.Compare(values[b], values[a]) })
 		rows = rows[:min(n, len(rows))]
 	}
 	return rows
 }
 
-// slowestRequestsTable lists the slowest requests of a run.
+// slowestRequestsTable lists the ten measured requests with the longest E2E.
 func (r *run) slowestRequestsTable() page.Table {
 	columns := []summaryMetric{
 		{"arrival_ms", "arrived", "ms", "since the start of the run"},
@@ -209,9 +197,7 @@ func (r *run) slowestRequestsTable() page.Table {
 	for _, i := range topTenRows(r.OfMeasured("e2e_ms")) {
 		row := page.Cells(r.Requests.Texts("request_id").At(i), instances[i])
 		for _, m := range columns {
-			row = append(row, page.Cell{
-				Text: formatQuantity(r.Requests.Numbers(m.path)[i], m.unit),
-			})
+			row = append(row, page.Cell{Text: formatQuantity(r.Requests.Numbers(m.path)[i], m.unit)})
 		}
 		t.Add(row...)
 	}
@@ -263,9 +249,7 @@ func (rep *Report) differingRequestsTable() page.Table {
 	t := rep.tableByRun()
 	t.Note = "Time to the last token of the same request in each run."
 	for _, i := range topTenRows(maxDiffMs) {
-		e2eOf := func(r *run) page.Cell {
-			return page.Cell{Text: human.Duration(e2eByRun[r][i])}
-		}
+		e2eOf := func(r *run) page.Cell { return page.Cell{Text: human.Duration(e2eByRun[r][i])} }
 		t.Add(rep.rowAcrossRuns(page.Cell{Text: first.Requests.Texts("request_id").At(i)}, e2eOf)...)
 	}
 	if t.Rows == nil {

@@ -50,9 +50,7 @@ func systemsTable(results []*compare.Result) page.Table {
 			}
 			row := []page.Cell{{Text: f.Label, Help: f.Definition}}
 			for _, s := range systems {
-				row = append(row, page.Cell{
-					Text: cmp.Or(valueIn(s.result, f.Key, s.isNew), human.Missing),
-				})
+				row = append(row, page.Cell{Text: cmp.Or(valueIn(s.result, f.Key, s.isNew), human.Missing)})
 			}
 			shownKeys = append(shownKeys, f.Key)
 			t.Add(row...)
@@ -89,12 +87,7 @@ func groupsTable(groups []compare.Group) page.Table {
 }
 
 func valuesRow(label string, v compare.Values, unit string) []page.Cell {
-	return page.Cells(
-		label,
-		formatNumber(v.Base, unit),
-		formatNumber(v.New, unit),
-		human.Change(float64(v.Ratio)),
-	)
+	return page.Cells(label, formatNumber(v.Base, unit), formatNumber(v.New, unit), human.Change(float64(v.Ratio)))
 }
 
 // formatNumber is [formatQuantity] with another digit for fractions that are close to 1.

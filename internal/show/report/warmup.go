@@ -27,7 +27,7 @@ func (r *run) lastPrimingMs() (lastMs float64) {
 	return lastMs
 }
 
-// warmUpPhases returns the priming and the warm-up, as far as all runs are in them.
+// warmUpPhases returns the priming and the warm-up as phases of a plot. Each ends when the first run leaves it.
 func (rep *Report) warmUpPhases(x page.Axis) (phases []page.Phase) {
 	primedMs := x.To
 	warmMs := x.To

@@ -21,8 +21,9 @@ func priceOf(f *study.Fleet) float64 {
 	return optional.Or(f.USDPerHour, f.GPUs)
 }
 
-// betterAtSamePrice returns the alternative of the best fleet's price that attains most, if it does clearly better: it
-// misses the SLO at most half as often, and gains half a percentage point. Otherwise it returns nil.
+// betterAtSamePrice returns the alternative with the highest attainment among those that cost the same as the best
+// fleet, if it is clearly better: it misses the SLO less than half as often, and gains over half a percentage point.
+// Otherwise it returns nil.
 func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 	if r.Best == nil {
 		return nil
@@ -31,10 +32,7 @@ func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 	bestAttainment := attainmentOf(r.Best, &r.Target)
 	toBeat := bestAttainment + max((1-bestAttainment)/2, noticeableGain)
 	for _, a := range r.Alternatives {
-		isSamePrice := a.Fleet != nil &&
-			!a.Advisory &&
-			!a.Fleet.Estimated &&
-			priceOf(a.Fleet) == priceOf(r.Best)
+		isSamePrice := a.Fleet != nil && !a.Advisory && !a.Fleet.Estimated && priceOf(a.Fleet) == priceOf(r.Best)
 		if isSamePrice && attainmentOf(a.Fleet, &r.Target) > toBeat {
 			better = a.Fleet
 			toBeat = attainmentOf(better, &r.Target)
@@ -43,20 +41,21 @@ func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 	return better
 }
 
-// clearlyBetterSuffix continues the attainment of a [betterAtSamePrice].
+// clearlyBetterSuffix follows the attainment of the fleet that [betterAtSamePrice] returns.
 const clearlyBetterSuffix = ", which is clearly better"
 
 // noticeableGain is the least difference between two attainments that an answer points out.
 const noticeableGain = 0.005
 
-// attainmentOf returns the attainment that the target is held against, or NaN.
+// attainmentOf returns the attainment that is compared with the target, or NaN.
 func attainmentOf(f *study.Fleet, t *study.Target) float64 {
 	attainment, _ := f.Deciding(t)
 	return page.OrNaN(attainment)
 }
 
-// shownAlternatives returns the alternatives of the routers, the borders and the user's axes, and the
-// [betterAtSamePrice]. The comparisons stand for the rest, unless the answer is from a version without them.
+// shownAlternatives returns the alternatives that get a row: those on the user's axes, bucket borders, cheaper routers,
+// and the result of [betterAtSamePrice]. r.Comparisons covers the other axes, so they are shown only for a result of an
+// older version, which has no comparisons.
 func shownAlternatives(r *study.Recommendation) []study.Alternative {
 	better := betterAtSamePrice(r)
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
@@ -74,8 +73,9 @@ func isRouterWithoutSaving(a *study.Alternative, best *study.Fleet) bool {
 	return a.Axis == tunable.Router && !a.Asked && !saves
 }
 
-// describeAlsoTried lists what was tried in vain: the other kind of pools, unless a table compares GPU types, and
-// the number of other routers. A single GPU has nothing to route.
+// describeAlsoTried lists what was tried and saved nothing: aggregated or disaggregated serving, unless a table
+// compares GPU types, and the number of other routers. Routers are left out for a single GPU, which has nothing to
+// route.
 func describeAlsoTried(r *study.Recommendation) string {
 	var parts []string
 	for _, c := range r.Comparisons {
@@ -192,8 +192,9 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, medium outputM
 	}
 }
 
-// describeBucketPayoff compares the cheapest fleet with buckets to that with one pool. It returns "" unless both
-// were searched. Buckets make up for some weaknesses of a router, and no search sizes one pool with every router.
+// describeBucketPayoff compares the cheapest fleet with buckets to the cheapest with one pool. It returns "" if buckets
+// were not searched, or if neither kind of fleet was found. A win for buckets gets a caveat, because they make up for
+// some weaknesses of a router, and no search sizes one pool with every router.
 func describeBucketPayoff(alternatives []study.Alternative) string {
 	var onePool, bucketed []*study.Fleet
 	searchedBuckets := false
@@ -219,9 +220,7 @@ func describeBucketPayoff(alternatives []study.Alternative) string {
 		return "pay: no fleet with one pool was found" + untried
 	}
 
-	cheapest := slices.MinFunc(bucketed, func(a, b *study.Fleet) int {
-		return cmp.Compare(priceOf(a), priceOf(b))
-	})
+	cheapest := slices.MinFunc(bucketed, func(a, b *study.Fleet) int { return cmp.Compare(priceOf(a), priceOf(b)) })
 	sizes := formatCost(cheapest) + " with buckets, " + formatCost(onePool[0]) + " with one pool"
 	if isCheaper(cheapest, onePool[0]) {
 		return "pay: " + sizes + untried

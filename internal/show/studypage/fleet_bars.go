@@ -90,14 +90,12 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		}
 	}
 
-	slices.SortStableFunc(bars, func(a, b fleetBar) int {
-		return cmp.Compare(a.length(), b.length())
-	})
+	slices.SortStableFunc(bars, func(a, b fleetBar) int { return cmp.Compare(a.length(), b.length()) })
 	return bars
 }
 
 // rivalBars lists the cheapest fleet of each GPU type and kind of pools, and of each value of the user's
-// axes. An earlier version has only the alternatives.
+// axes. A result of an older version has alternatives, but no comparisons.
 func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 	for _, c := range r.Comparisons {
 		b := fleetBar{name: "Aggregated", fleet: c.Fleet, colour: costlierColour}
@@ -180,7 +178,7 @@ func whyItFails(f *study.Fleet, t *study.Target) string {
 	return human.Join(": ", "SLO attainment only "+decidingAttainment(f, t), describeMisses(f))
 }
 
-// length returns the length of a bar. One without a fleet is endless.
+// length returns the fleet's cost. It is +Inf without a fleet, so that such a bar sorts last.
 func (b fleetBar) length() float64 {
 	if b.fleet == nil {
 		return math.Inf(1)
@@ -190,11 +188,7 @@ func (b fleetBar) length() float64 {
 
 func (b fleetBar) render(longest float64) g.Node {
 	if b.fleet == nil {
-		return h.Div(
-			h.Class("fleet"),
-			h.Div(h.B(g.Text(b.name))),
-			h.Div(h.Small(g.Text(b.remark))),
-		)
+		return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name))), h.Div(h.Small(g.Text(b.remark))))
 	}
 	length := h.Style(fmt.Sprintf("width:calc((100%% - 8em)*%.4f);%s", b.length()/longest, page.Background(b.colour)))
 	return h.Div(h.Class("fleet"),

@@ -31,8 +31,8 @@ func gpuTypes(f *study.Fleet) string {
 	return strings.Join(parts, " and ")
 }
 
-// fleetHeadline says in a sentence what serves which model, and for how much. A fleet of an earlier version
-// does not list its pools, and gets its description.
+// fleetHeadline says in a sentence which GPUs serve which model, and for how much. A fleet stored by an older version
+// does not list its pools, so its stored description is returned.
 func fleetHeadline(f *study.Fleet) string {
 	if f.Deployments == nil {
 		return f.System
@@ -61,7 +61,8 @@ func poolsOf(f *study.Fleet) string {
 	return strings.Join(parts, " + ")
 }
 
-// namedPools is [poolsOf] where no heading tells a split from buckets.
+// namedPools is like [poolsOf], but names the pools. It is for places where no heading tells P/D disaggregation from
+// buckets.
 func namedPools(f *study.Fleet) string {
 	if len(f.Deployments) == 1 {
 		return human.Plural(f.Deployments[0].Instances, "instance") + " with " + f.Deployments[0].Layout
@@ -84,7 +85,7 @@ func summarizeFleet(f *study.Fleet) string {
 	text := namedPools(f)
 	if gpus := gpuTypes(f); gpus != "" {
 		text = gpus + ": " + text
-	} else if len(f.Deployments) == 1 { // the layout stands for no GPU
+	} else if len(f.Deployments) == 1 { // a layout means nothing without a GPU type
 		text = human.Plural(f.Instances, "instance")
 	}
 	return human.Join("; ", text, strings.Join(leverNames(f), ", "))
@@ -112,7 +113,7 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 	return human.Join(", with ", text, strings.Join(lowered, " and "))
 }
 
-// addSetup adds the pools and the settings of a fleet, and its levers. Each of more than two pools has a row.
+// addSetup adds the pools, the settings and the levers of a fleet. With more than two pools, each gets its own row.
 func addSetup(t *page.Table, f *study.Fleet) {
 	switch pools := f.Deployments; len(pools) {
 	case 1:
@@ -228,8 +229,8 @@ func comparisonTable(r *study.Recommendation) (t page.Table) {
 			t.Add(append(page.Cells(cmp.Or(c.GPU, "cheapest")),
 				slices.Repeat([]page.Cell{{Style: page.Words}}, len(kinds))...)...)
 		}
-		t.Rows[len(t.Rows)-1][1+slices.Index(kinds, c.Pools)].Text = describeComparison(
-			&c, r.Findings.Has("fit_not_applied"))
+		t.Rows[len(t.Rows)-1][1+slices.Index(kinds, c.Pools)].Text =
+			describeComparison(&c, r.Findings.Has("fit_not_applied"))
 	}
 	return t
 }
@@ -239,8 +240,7 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	case c.Fleet != nil && partlyCorrected && !isCorrected(c.Fleet):
 		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) + " (not corrected)"
 	case c.Fleet != nil && c.Fleet.Job != nil && c.Fleet.Job.USD != nil:
-		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) +
-			" (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
+		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
 	case c.Fleet != nil:
 		return formatCost(c.Fleet) + "  " + poolsOf(c.Fleet)
 	case c.MaxGPUs == 0:
@@ -249,10 +249,11 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	return noneFound(c.MaxGPUs)
 }
 
-// noneFound claims no more than a search without a proof knows.
+// noneFound says "none found" because a search without a proof cannot claim that no such fleet exists.
 func noneFound(gpus int) string { return "none found up to " + human.Plural(gpus, "GPU") }
 
-// UsefulSavings returns the few savings that no other matches with some of its levers, fewest levers first.
+// UsefulSavings returns up to three savings, those with the fewest levers first. It drops a saving if another costs no
+// more and needs fewer levers, or needs FP8 in place of FP4.
 func UsefulSavings(savings []study.Saving) []study.Saving {
 	const maxSavings = 3
 	useful := slices.DeleteFunc(slices.Clone(savings), func(s study.Saving) bool {
@@ -264,9 +265,7 @@ func UsefulSavings(savings []study.Saving) []study.Saving {
 		})
 	})
 	useful = useful[:min(maxSavings, len(useful))]
-	slices.SortStableFunc(useful, func(a, b study.Saving) int {
-		return cmp.Compare(len(a.Levers), len(b.Levers))
-	})
+	slices.SortStableFunc(useful, func(a, b study.Saving) int { return cmp.Compare(len(a.Levers), len(b.Levers)) })
 	return useful
 }
 
@@ -295,8 +294,7 @@ func addSavings(t *page.Table, r *study.Recommendation, medium outputMedium) {
 		if len(s.Levers) > 1 {
 			label = "optimized"
 		}
-		t.AddText(label, text+", if "+conditionsOf(s.Levers)+
-			medium.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
+		t.AddText(label, text+", if "+conditionsOf(s.Levers)+medium.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
 	}
 }
 
@@ -326,13 +324,9 @@ func remainingSettings(f *study.Fleet) string {
 	}
 
 	for _, m := range f.Settings {
-		name, value :=
-			m.Key[strings.LastIndexByte(m.Key, '.')+1:],
-			strings.Trim(string(m.Value), `"`)
+		name, value := m.Key[strings.LastIndexByte(m.Key, '.')+1:], strings.Trim(string(m.Value), `"`)
 		switch {
-		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool {
-			return strings.HasSuffix(m.Key, r.Key)
-		}):
+		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool { return strings.HasSuffix(m.Key, r.Key) }):
 		case slices.Contains(leverKeys, m.Key):
 		case name == "input_length_max":
 			parts = append(parts, "border at "+value+" tokens")
@@ -343,7 +337,8 @@ func remainingSettings(f *study.Fleet) string {
 	return strings.Join(parts, ", ")
 }
 
-// decidingAttainment formats the attainment that the target is held against, and says so if that is not the mean.
+// decidingAttainment formats the attainment that is compared with the target. If that is the lowest class's or the
+// worst window's, it says so.
 func decidingAttainment(f *study.Fleet, t *study.Target) string {
 	attainment, scope := f.Deciding(t)
 	if scope == "" {
@@ -352,7 +347,7 @@ func decidingAttainment(f *study.Fleet, t *study.Target) string {
 	return page.FormatAttainment(attainment) + " (" + scope + ")"
 }
 
-// missedPeak continues an attainment with the quarter of an hour that is far worse, or is "".
+// missedPeak returns a clause on the quarter of an hour whose attainment is far below the mean, or "".
 func missedPeak(f *study.Fleet) string {
 	if f.MissedPeak == nil {
 		return ""
@@ -404,7 +399,7 @@ func describeMisses(f *study.Fleet) string {
 	return strings.Join(parts, ", ")
 }
 
-// describeVerdict says how a fleet did beside the best one.
+// describeVerdict gives a fleet's attainment, and adds why the fleet misses the SLO or why the number is in doubt.
 func describeVerdict(f *study.Fleet, t *study.Target) string {
 	text := human.Join(", ", decidingAttainment(f, t), missedPeak(f))
 	switch {

@@ -44,8 +44,8 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 	return t
 }
 
-// byPools returns the curves that decide the answer, and the splits beside them. Splits decide only if
-// there is no single pool.
+// byPools returns the curves that decide the answer, and the disaggregated curves that are shown beside them.
+// Disaggregated curves decide only if there is no aggregated one.
 func (t *tradeoff) byPools() (deciding, disaggregated []costCurve) {
 	deciding = lists.Filter(t.curves, func(c costCurve) bool { return !c.disaggregated })
 	disaggregated = lists.Filter(t.curves, func(c costCurve) bool { return c.disaggregated })
@@ -87,8 +87,8 @@ func frontierUnit(points []study.FrontierPoint) string {
 	return unit + ", with every instance always busy" + promptsOf(points)
 }
 
-// promptsOf continues [frontierUnit] with the prompt tokens that an output token pays for, as the medians
-// of the points. It is "" for the points of an earlier version.
+// promptsOf returns the end of [frontierUnit]'s text: the prompt tokens per output token and their cached fraction, as
+// medians over the points. It returns "" for points stored by an older version.
 func promptsOf(points []study.FrontierPoint) string {
 	var ratios, cached []float64
 	for _, p := range points {
@@ -120,9 +120,9 @@ func frontierTables(r *study.Recommendation) []page.Table {
 		t.tables("Prefill/decode (P/D) disaggregation, where it costs less:", disaggregated, deciding))
 }
 
-// tables have a row for each speed and a column for each curve. They leave out the points that cost no less
-// than those of the rival with the same name. A column that would not fit a small screen begins a new table,
-// because a screen wraps the words of a last column.
+// tables returns tables with a row for each speed and a column for each curve. A point is left out unless it is cheaper
+// than the curve of the same name in rivals. A column that would not fit in screenWidth begins a new table, because its
+// text would otherwise be wrapped.
 func (t *tradeoff) tables(title string, curves, rivals []costCurve) (tables []page.Table) {
 	const head, gap, screenWidth = "tokens/s per user", 2, 80
 	usedWidth := 0

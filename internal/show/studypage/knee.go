@@ -13,7 +13,7 @@ const scaleAxis = "arrival.scale"
 // formatLoad formats a load with the digits that it has in JSON.
 func formatLoad(load float64) string { return strconv.FormatFloat(load, 'f', -1, 64) }
 
-// namedLoad is [formatLoad] with a unit. axis is its key.
+// namedLoad is [formatLoad] with a unit. axis is the key that sets the load.
 func namedLoad(axis string, load float64) string {
 	switch axis {
 	case scaleAxis:

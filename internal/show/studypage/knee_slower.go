@@ -10,17 +10,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// addGivenLoads says whether each load that was named beside a search meets the target.
+// addGivenLoads adds a verdict for each load that the user listed in addition to "max".
 func addGivenLoads(t *page.Table, s *study.Sweep) {
 	label := "your load"
 	for i, p := range s.Points {
 		isGiven := func(q study.Point) bool {
-			return q.Purpose == study.Given &&
-				!q.Slower &&
-				*q.Load == *p.Load &&
-				slices.Equal(q.Labels, p.Labels)
+			return q.Purpose == study.Given && !q.Slower && *q.Load == *p.Load && slices.Equal(q.Labels, p.Labels)
 		}
-		if !isGiven(p) || slices.ContainsFunc(s.Points[i+1:], isGiven) { // a longer run comes last, and wins
+
+		// Only the last point at a load counts, which is the longer run if there was one.
+		if !isGiven(p) || slices.ContainsFunc(s.Points[i+1:], isGiven) {
 			continue
 		}
 
@@ -51,7 +50,7 @@ func addRange(t *page.Table, s *study.Sweep) {
 		if p.Expected == nil || p.Slower || !slices.ContainsFunc(s.Knees, isKnee) {
 			continue
 		}
-		if highest == nil || *p.Load >= *highest.Load { // a longer run comes last, and wins
+		if highest == nil || *p.Load >= *highest.Load { // a tie goes to the later point: the longer run
 			highest = &s.Points[i]
 		}
 	}
@@ -70,7 +69,7 @@ func addRange(t *page.Table, s *study.Sweep) {
 	t.AddText("real servers", text)
 }
 
-// addSlowerKnees says up to which loads the series meet the target if their passes are slower.
+// addSlowerKnees says up to which loads the series meet the target if their forward passes are slower.
 func addSlowerKnees(t *page.Table, s *study.Sweep) {
 	var texts []string
 	for _, k := range s.Knees {
@@ -79,14 +78,11 @@ func addSlowerKnees(t *page.Table, s *study.Sweep) {
 		}
 	}
 	if texts != nil {
-		t.AddText(
-			fmt.Sprintf("%.4g %% slower", 100*(s.SlowerFactor-1)),
-			"the SLO is met "+strings.Join(texts, "; "),
-		)
+		t.AddText(fmt.Sprintf("%.4g %% slower", 100*(s.SlowerFactor-1)), "the SLO is met "+strings.Join(texts, "; "))
 	}
 }
 
-// describeSlower says up to which load a series with a slower knee meets the target.
+// describeSlower says up to which load a series meets the target on slower servers. k.Slower must be set.
 func describeSlower(s *study.Sweep, k *study.Knee) string {
 	if k.Slower.Meets == nil {
 		return "at no load that was tried" + withLabels(s, k.Labels)

@@ -13,9 +13,7 @@ import (
 
 // isSearched reports whether a search chose the loads of a sweep.
 func isSearched(s *study.Sweep) bool {
-	return len(s.Knees) > 0 &&
-		s.Knees[0].Searched &&
-		len(s.Knees[0].Labels) == len(s.Axes)-1
+	return len(s.Knees) > 0 && s.Knees[0].Searched && len(s.Knees[0].Labels) == len(s.Axes)-1
 }
 
 // hasOneFleet reports whether all trials of a sweep ran on the fleet of the first.
@@ -26,7 +24,7 @@ func hasOneFleet(s *study.Sweep) bool {
 	})
 }
 
-// searchEffort stands for the trials of a search.
+// searchEffort returns the line that is shown in place of a search's table of trials.
 func searchEffort(records []study.Record) string {
 	text := fmt.Sprint(len(records), ", listed by -v")
 	if slices.ContainsFunc(records, func(r study.Record) bool { return isLongerRun(r) && r["meets"] == "true" }) {
@@ -35,7 +33,7 @@ func searchEffort(records []study.Record) string {
 	return text
 }
 
-// isSamePool compares two pools without what follows from their settings and their traffic.
+// isSamePool compares two pools, ignoring the fields that are derived from their settings and their traffic.
 func isSamePool(a, b metrics.Deployment) bool {
 	a.Memory, a.Holds = b.Memory, b.Holds
 	return a == b
@@ -66,16 +64,11 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 
 	// Leave out the columns without a value at any knee, and the GPUs if all trials have the same number.
 	columns := slices.DeleteFunc(trialColumns(s, kneeRecords), func(c trialColumn) bool {
-		sameForAll := page.All(records, func(r study.Record) bool {
-			return r[c.key] == records[0][c.key]
-		})
+		sameForAll := page.All(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
 		return !c.knownIn(kneeRecords) || (c.key == "gpus" && sameForAll)
 	})
 
-	t.Head = append(axisHeads(s.Axes[:last]),
-		page.Cell{Text: study.ShortAxis(axis)},
-		page.Cell{Text: "fails at"},
-	)
+	t.Head = append(axisHeads(s.Axes[:last]), page.Cell{Text: study.ShortAxis(axis)}, page.Cell{Text: "fails at"})
 	for _, c := range columns {
 		t.Head = append(t.Head, page.Cell{Text: c.name})
 	}
@@ -112,14 +105,13 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 	return t
 }
 
-// isOfSeries reports whether a trial has some labels on the first axes.
+// isOfSeries reports whether a trial's values on the leading axes equal labels.
 func isOfSeries(r study.Record, axes, labels []string) bool {
-	return slices.EqualFunc(axes[:len(labels)], labels, func(axis, label string) bool {
-		return r[axis] == label
-	})
+	return slices.EqualFunc(axes[:len(labels)], labels, func(axis, label string) bool { return r[axis] == label })
 }
 
-// recordAt returns the trial of a series at a load, or nil. load may be nil. A longer run comes last, and wins.
+// recordAt returns the last trial of a series at a load, which is the longer run if there was one. It returns nil if
+// there is no such trial, or if load is nil.
 func recordAt(axes []string, records []study.Record, labels []string, load *float64) study.Record {
 	for _, r := range slices.Backward(records) {
 		if isOfSeries(r, axes, labels) && load != nil && r.Number(axes[len(labels)]) == *load {
@@ -129,7 +121,7 @@ func recordAt(axes []string, records []study.Record, labels []string, load *floa
 	return nil
 }
 
-// withoutSuperseded drops the passes of a search at loads above the one that has held in the longer run.
+// withoutSuperseded drops the trials of a search that met the SLO at a load above their series' confirmed knee.
 func withoutSuperseded(s *study.Sweep, records []study.Record) []study.Record {
 	if !isSearched(s) {
 		return records
@@ -142,23 +134,19 @@ func withoutSuperseded(s *study.Sweep, records []study.Record) []study.Record {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool {
-		return r["meets"] == "true" &&
-			r.Number(s.Axes[last]) > kneeBySeries[trialLabel(s.Axes[:last], r)]
+		return r["meets"] == "true" && r.Number(s.Axes[last]) > kneeBySeries[trialLabel(s.Axes[:last], r)]
 	})
 }
 
-// kneeHeadline says up to which loads the series of a search meet the target, or returns "" if none does.
+// kneeHeadline names the highest and the lowest knee among the series of a search. It returns "" if no series meets the
+// target.
 func kneeHeadline(s *study.Sweep) string {
-	knees := slices.DeleteFunc(slices.Clone(s.Knees), func(k study.Knee) bool {
-		return k.Meets == nil
-	})
+	knees := slices.DeleteFunc(slices.Clone(s.Knees), func(k study.Knee) bool { return k.Meets == nil })
 	if len(knees) == 0 {
 		return ""
 	}
 	describe := func(k study.Knee) string { return loadOfSeries(s, k.Labels, *k.Meets) }
-	slices.SortStableFunc(knees, func(a, b study.Knee) int {
-		return cmp.Compare(*a.Meets, *b.Meets)
-	})
+	slices.SortStableFunc(knees, func(a, b study.Knee) int { return cmp.Compare(*a.Meets, *b.Meets) })
 	text := "The SLO is met up to " + describe(knees[len(knees)-1])
 	if len(knees) > 1 {
 		text += ", and up to " + describe(knees[0])

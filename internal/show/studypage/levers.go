@@ -18,11 +18,11 @@ func conditionsOf(names []string) string {
 	return page.ListOf(list)
 }
 
-// usedLever is a lever as a fleet has it.
+// usedLever is a lever, that is, an opt-in optimization, that a fleet uses.
 type usedLever struct {
 	lever string
 	text  string
-	keys  []string // keys of the settings that the text stands for
+	keys  []string // keys of the settings that the text describes
 }
 
 // usedLevers finds the levers among the settings that the search gave a fleet.
@@ -47,36 +47,20 @@ func usedLevers(f *study.Fleet) (levers []usedLever) {
 			levers = append(levers, usedLever{lever.Name, text, keys})
 		}
 	}
-	add(values[weights] == "fp8", tunable.FP8, "FP8 weights", weights)
-	add(
-		values[weights] == "nvfp4" || values[weights] == "mxfp4",
-		tunable.FP4,
-		strings.ToUpper(values[weights])+" weights",
-		weights,
-	)
-	add(values[cache] == "fp8", tunable.FP8Cache, "an FP8 KV cache", cache)
-	add(
-		values[method] == tunable.MTP.Name && values[drafts] == "2",
-		tunable.MTP,
-		"MTP with 2 draft tokens",
-		method,
-		drafts,
-	)
-	add(
-		values[gib] != "" && values[ratio] == "",
-		tunable.HostCache,
-		"CPU offload of "+values[gib]+" GiB for each instance",
-		gib,
-		ratio,
-	)
-	add(
-		values[ratio] != "" && values[gib] == "",
-		tunable.HostCache,
-		"CPU offload of "+values[ratio]+" times the KV cache",
-		gib,
-		ratio,
-	)
-	add(values[store] != "", tunable.SharedStore, "a shared KV store of "+values[store]+" GiB for each GPU", store)
+	add(values[weights] == "fp8",
+		tunable.FP8, "FP8 weights", weights)
+	add(values[weights] == "nvfp4" || values[weights] == "mxfp4",
+		tunable.FP4, strings.ToUpper(values[weights])+" weights", weights)
+	add(values[cache] == "fp8",
+		tunable.FP8Cache, "an FP8 KV cache", cache)
+	add(values[method] == tunable.MTP.Name && values[drafts] == "2",
+		tunable.MTP, "MTP with 2 draft tokens", method, drafts)
+	add(values[gib] != "" && values[ratio] == "",
+		tunable.HostCache, "CPU offload of "+values[gib]+" GiB for each instance", gib, ratio)
+	add(values[ratio] != "" && values[gib] == "",
+		tunable.HostCache, "CPU offload of "+values[ratio]+" times the KV cache", gib, ratio)
+	add(values[store] != "",
+		tunable.SharedStore, "a shared KV store of "+values[store]+" GiB for each GPU", store)
 	return levers
 }
 
@@ -100,7 +84,7 @@ func leverNames(f *study.Fleet) (names []string) {
 	return names
 }
 
-// otherLevers continues the price of a fleet, which may be nil, with its levers but one.
+// otherLevers returns a suffix " (with …)" that lists a fleet's levers apart from the given one, or "". f may be nil.
 func otherLevers(f *study.Fleet, except string) string {
 	names := slices.DeleteFunc(leverNames(f), func(name string) bool { return name == except })
 	if len(names) == 0 {
@@ -109,8 +93,8 @@ func otherLevers(f *study.Fleet, except string) string {
 	return " (with " + strings.Join(names, ", ") + ")"
 }
 
-// leverChange says whether an alternative is "with" a lever or "without" one of the best fleet's, and names
-// that. Both are "" for any other alternative.
+// leverChange returns "with" and a lever's name if an alternative adds that lever, or "without" and the name if it
+// removes a lever of the best fleet. Both results are "" for any other alternative.
 func leverChange(a *study.Alternative, best *study.Fleet) (how, name string) {
 	value := alternativeValue(a)
 	if tunable.LeverNamed(value).Key == a.Axis {

@@ -51,12 +51,8 @@ func curveOf(points []loadPoint, metric func(loadPoint) float64) (curve [][2]flo
 			curve = append(curve, xy)
 		}
 	}
-	slices.SortStableFunc(curve, func(a, b [2]float64) int {
-		return cmp.Compare(a[0], b[0])
-	})
-	return slices.CompactFunc(curve, func(a, b [2]float64) bool {
-		return a[0] == b[0]
-	})
+	slices.SortStableFunc(curve, func(a, b [2]float64) int { return cmp.Compare(a[0], b[0]) })
+	return slices.CompactFunc(curve, func(a, b [2]float64) bool { return a[0] == b[0] })
 }
 
 // loadChart is what the plots against one load have in common.
@@ -65,7 +61,7 @@ type loadChart struct {
 	x        page.Axis
 	target   *study.Target
 	kneeName string
-	// bandedIndex is the index of the series that gets the bands, since several could not be told apart.
+	// bandedIndex is the index of the one series that gets shaded bands. Bands of several could not be told apart.
 	bandedIndex int
 	slowerName  string
 }
@@ -78,8 +74,7 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 
 	series := loadSeries{name: "the recommended fleet"}
 	for _, l := range r.Loads {
-		series.points = append(series.points,
-			pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment)))
+		series.points = append(series.points, pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment)))
 	}
 
 	c := loadChart{x: page.Axis{Label: "multiple of the given load", From: 1}, target: &r.Target, kneeName: "headroom"}
@@ -111,9 +106,7 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 		loadAxis := sweep.Axes[len(knee.Labels)]
 		chart.x.Label = loadAxes[loadAxis]
 		series := loadSeries{
-			name: pointLabel(sweep.Axes[:len(knee.Labels)], func(i int) string {
-				return knee.Labels[i]
-			}),
+			name: pointLabel(sweep.Axes[:len(knee.Labels)], func(i int) string { return knee.Labels[i] }),
 		}
 		if knee.Fails != nil {
 			series.knee = knee.Meets
@@ -187,7 +180,7 @@ func (c *loadChart) plots() (plots []page.Plot) {
 	return plots
 }
 
-// lines returns a metric of each series that has it.
+// lines returns a line of the metric against load for each series that has values, with a mark at its knee.
 func (c *loadChart) lines(metric func(loadPoint) float64) (lines []page.Series) {
 	for i, s := range c.series {
 		line := page.Series{
@@ -265,8 +258,8 @@ func (c *loadChart) rangePlot() []page.Plot {
 	}}
 }
 
-// scaleLatencies ends the y axis a little above a bound, which may be nil: it does not matter by how much an
-// overloaded fleet misses that. The axis shows all data if that would hide a line.
+// scaleLatencies ends the y axis a little above the SLO's bound, since it does not matter by how much an overloaded
+// fleet misses it. If bound is nil, or if a whole line would be hidden, the axis shows all data.
 func scaleLatencies(p *page.Plot, bound *float64) {
 	top := 1.5 * page.OrNaN(bound)
 	low, high := p.Extent(1)

@@ -49,9 +49,11 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 
 		// The title prefers the offered rate to the throughput, where that rate is known.
 		rate := trial.Number(summarykey.RequestThroughput)
-		if l := fleet.Load; l != nil && l.Rate != nil && l.Reached && trial.Number(summarykey.NumRequests) == float64(l.Tasks) { // a short run completes fewer
+		if l := fleet.Load; l != nil && l.Rate != nil && l.Reached && trial.Number(summarykey.NumRequests) == float64(l.Tasks) {
+			// The throughput of a short run is below its offered rate.
 			rate = *l.Rate
-		} else if l != nil && l.SingleCalls && l.Users == nil && l.Concurrency == nil && l.SpanS >= 1 { // the arrivals, as on the page of a run
+		} else if l != nil && l.SingleCalls && l.Users == nil && l.Concurrency == nil && l.SpanS >= 1 {
+			// Use the rate of the arrivals, as the page of a run does.
 			rate = float64(l.Tasks) / l.SpanS
 		}
 		if rate > 0 && fleet.Job == nil {
@@ -60,8 +62,8 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	} else if n := trial.Number(summarykey.NumRequests); n > 0 {
 		opening.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
 	}
-	opening.Answer.Range = human.Join(
-		" ", opening.Answer.Range, strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
+	opening.Answer.Range = human.Join(" ", opening.Answer.Range,
+		strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
 
 	cost := page.CostTile(page.OrNaN(fleet.USDPerHour), page.OrNaN(fleet.USDPerMillion), fleet.GPUs)
 	if opening.Answer.Price != "" && fleet.USDPerMillion != nil { // the answer has the price of an hour
@@ -122,7 +124,7 @@ func recommendedAnswer(r *study.Recommendation) page.Answer {
 
 	if r.MaxLoad != nil {
 		answer.Headline = "The most traffic: " + describeMaxLoad(r)
-		paragraph = "" // it would continue the other headline
+		paragraph = "" // the yearly saving belongs to the headline that was replaced
 		if *r.MaxLoad < 1 && maximizedAxis(r) == scaleAxis {
 			paragraph = "So these GPUs do not serve all of your traffic."
 			answer.Style = page.Bad
@@ -148,8 +150,7 @@ func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
 		page.LatencyTile(p+" TPOT", trial.Number(target.FigureOf("tpot")), sla.ITLMs),
 	}
 	if sla.E2EMs != nil {
-		tiles = append(tiles,
-			page.LatencyTile(p+" E2E", trial.Number(target.FigureOf("e2e_latency")), sla.E2EMs))
+		tiles = append(tiles, page.LatencyTile(p+" E2E", trial.Number(target.FigureOf("e2e_latency")), sla.E2EMs))
 	}
 	return tiles
 }
@@ -158,9 +159,7 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 	origin := studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System))
 	opening := &page.Opening{Origin: origin, Title: sweepTitle(s, records), Findings: s.Findings}
 
-	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool {
-		return r["meets"] != "true"
-	})
+	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["meets"] != "true" })
 	opening.Lead = human.Plural(len(records), "trial") + "."
 	if len(records) > 0 && page.All(records, func(r study.Record) bool {
 		return r.Number(summarykey.NumRequests) == records[0].Number(summarykey.NumRequests)
@@ -203,16 +202,14 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 
 	perHour := best.Number("usd_per_hour")
 	opening.Answer.Price = page.HourlyPrice(perHour)
-	opening.Answer.Range = human.Join(
-		" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
-	opening.Tiles = append(opening.Tiles,
-		page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
+	opening.Answer.Range = human.Join(" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
+	opening.Tiles = append(opening.Tiles, page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
 	opening.Tiles = append(opening.Tiles, trialLatencies(best, &target)...)
 	return opening
 }
 
-// replaceHeadline gives the opening of a sweep another headline. The metrics of its best trial stay only if a
-// target has chosen that.
+// replaceHeadline gives the opening of a sweep another headline, and moves the old one into the reasons. The metrics of
+// the best trial stay only if hasTarget is set, that is, if an SLO has selected that trial.
 func replaceHeadline(o *page.Opening, headline string, hasTarget bool) {
 	a := page.Answer{Headline: headline, Reasons: []string{o.Answer.Headline + "."}}
 	if hasTarget {
@@ -224,13 +221,10 @@ func replaceHeadline(o *page.Opening, headline string, hasTarget bool) {
 	o.Answer = a
 }
 
-// slowerKneeNote says how much load the fleet of a trial takes on slower servers, or how to find that out. It may be
-// "".
+// slowerKneeNote says how much load a trial's fleet takes on slower servers, or how to find out. It may return "".
 func slowerKneeNote(s *study.Sweep, trial study.Record) string {
 	for _, k := range s.Knees {
-		if k.Slower != nil &&
-			len(k.Labels) == len(s.Axes)-1 &&
-			isOfSeries(trial, s.Axes, k.Labels) {
+		if k.Slower != nil && len(k.Labels) == len(s.Axes)-1 && isOfSeries(trial, s.Axes, k.Labels) {
 			return "On servers that are " + roundedPercent(s.SlowerFactor-1) +
 				" slower, the SLO is met " + describeSlower(s, &k) + "."
 		}
@@ -241,7 +235,7 @@ func slowerKneeNote(s *study.Sweep, trial study.Record) string {
 	return ""
 }
 
-// bestTrial picks the cheapest trial, at the highest load if the load varies, and says so.
+// bestTrial picks the cheapest trial, at the highest load if the load varies. The second result describes that choice.
 func bestTrial(axes []string, meeting []study.Record) (best study.Record, how string) {
 	loadAxis := ""
 	if i := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" }); i >= 0 {
@@ -271,11 +265,11 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 	return best, "the cheapest fleet" + cmp.Or(how, " among them")
 }
 
-// instanceText matches an instance in the system of an older study: 8 × llama-3.1-70b on h100-sxm TP4.
+// instanceText matches an instance in the field System of an older study: 8 × llama-3.1-70b on h100-sxm TP4.
 var instanceText = regexp.MustCompile(`× (.+?) on (.+?) (?:TP|DP|PP|EP)\d`)
 
 // hardwareOfStudy is [page.HardwareOf] for a study. The first format of studies has no pools, and names its
-// hardware only in system.
+// hardware only in the description of its system.
 func hardwareOfStudy(pools []metrics.Deployment, system string) (hardware page.Hardware) {
 	if pools != nil {
 		return page.HardwareOf(pools)

@@ -29,13 +29,13 @@ func describeIfSlower(r *study.Recommendation) string {
 	return formatGPUs(s.Slower) + " in this layout" + condition
 }
 
-// slowerSize describes the fleet of slower servers. On another GPU type, only its price compares it with the best one.
+// slowerSize describes the fleet that is needed if servers are slower. If it has another GPU type than the best fleet,
+// the GPU counts are not comparable, so its price is added.
 func slowerSize(s *study.Sensitivity) string {
 	text := formatGPUs(s.Slower)
 	changes := maps.Clone(s.SlowerChanges)
 	if usd := s.Slower.USDPerHour; usd != nil && changes[tunable.GPU] != "" {
-		text = fmt.Sprintf("%s × %s (%s/h)",
-			human.Short(s.Slower.GPUs), changes[tunable.GPU], page.Dollars(*usd))
+		text = fmt.Sprintf("%s × %s (%s/h)", human.Short(s.Slower.GPUs), changes[tunable.GPU], page.Dollars(*usd))
 		delete(changes, tunable.GPU)
 	}
 	return text + withChanges(changes)
@@ -69,8 +69,8 @@ func onRealServers(r *study.Recommendation) string {
 	return text
 }
 
-// describeMargin says how near the best fleet is to failing. It is "" for a search for the highest load, which has
-// none.
+// describeMargin says how near the best fleet is to failing. It returns "" for a search for the highest load, which
+// leaves no margin.
 func describeMargin(r *study.Recommendation) string {
 	f := r.OneFewer
 	if f == nil || r.MaxLoad != nil {
@@ -83,7 +83,7 @@ func describeMargin(r *study.Recommendation) string {
 	return human.Join("; ", describeHeadroom(r), text)
 }
 
-// withExcerptNote adds to a margin, which may be "", that it was not found on all of the traffic.
+// withExcerptNote marks a margin as an estimate if the search ran on an excerpt. An empty margin stays empty.
 func withExcerptNote(r *study.Recommendation, margin string) string {
 	if margin == "" || !r.Search.Excerpt {
 		return margin
@@ -126,7 +126,7 @@ func describeJob(f *study.Fleet) string {
 	return human.Join("; on real servers, expect ", text, study.EndRange(f.Job.EndMs, f.Expected))
 }
 
-// scaledQuantity names what a margin multiplies. More slots in a closed loop need not be more throughput.
+// scaledQuantity names what the headroom multiplies. A higher concurrency in a closed loop need not mean more traffic.
 func scaledQuantity(l *metrics.Load) string {
 	if l != nil && l.Concurrency != nil && l.Rate == nil {
 		return "concurrency"

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// describeSearch says how far the search reaches.
+// describeSearch says how much the search covered, and whether it has proven its answer.
 func describeSearch(r *study.Recommendation, medium outputMedium) string {
 	s := &r.Search
 	combinations := human.Plural(s.Shapes, "configuration")

@@ -28,7 +28,7 @@ func sensitivitySentences(rows []sensitivityRow) (texts []string) {
 	return texts
 }
 
-// withChanges continues the size of a fleet with the values in which it differs from the answer, or is "".
+// withChanges returns a suffix " with …" that lists the settings in which a fleet differs from the answer, or "".
 func withChanges(changes map[string]string) string {
 	if len(changes) == 0 {
 		return ""
@@ -37,8 +37,8 @@ func withChanges(changes map[string]string) string {
 	return " with " + pointLabel(axes, func(i int) string { return changes[axes[i]] })
 }
 
-// strongestCases returns the sensitivity cases that move an answer most in each direction; either may be nil. strain is
-// greater for more GPUs or less load.
+// strongestCases returns the sensitivity cases that move an answer most in each direction; either may be nil. severity
+// must return a greater value for a case that needs more GPUs or allows less load.
 func strongestCases(
 	cases []study.Dependence, severity func(*study.Dependence) float64,
 ) (harder, easier *study.Dependence) {
@@ -54,15 +54,11 @@ func strongestCases(
 	return harder, easier
 }
 
-// fleetSensitivityRows returns at most two rows on the assumptions that decide a recommendation. That on a
-// smaller fleet is a detail.
+// fleetSensitivityRows returns at most two rows on the assumptions that decide a recommendation. The row on a smaller
+// fleet is included only if inDetail is set.
 func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensitivityRow) {
 	if r.MaxLoad != nil || (r.Maximized != "" && r.Best == nil) {
-		return loadSensitivityRows(
-			r.DependsOn,
-			[]string{maximizedAxis(r)},
-			[]study.Knee{{Meets: r.MaxLoad}},
-		)
+		return loadSensitivityRows(r.DependsOn, []string{maximizedAxis(r)}, []study.Knee{{Meets: r.MaxLoad}})
 	}
 
 	harder, easier := strongestCases(r.DependsOn, func(d *study.Dependence) float64 {
@@ -85,13 +81,10 @@ func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensit
 	return rows
 }
 
-// loadSensitivityRows returns at most two rows on the assumptions that decide some highest loads. The last axis is the
-// load.
+// loadSensitivityRows returns at most two rows on the assumptions that move the knees most. The last axis is the load.
 func loadSensitivityRows(cases []study.Dependence, axes []string, knees []study.Knee) (rows []sensitivityRow) {
 	kneeOf := func(d study.Dependence) int {
-		return slices.IndexFunc(knees, func(k study.Knee) bool {
-			return slices.Equal(k.Labels, d.Labels)
-		})
+		return slices.IndexFunc(knees, func(k study.Knee) bool { return slices.Equal(k.Labels, d.Labels) })
 	}
 	cases = slices.DeleteFunc(slices.Clone(cases), func(d study.Dependence) bool {
 		return kneeOf(d) < 0 || len(d.Labels) != len(axes)-1
@@ -99,8 +92,7 @@ func loadSensitivityRows(cases []study.Dependence, axes []string, knees []study.
 
 	// Rank the cases by the ratio of their series' knee to the load under the case.
 	harder, easier := strongestCases(cases, func(d *study.Dependence) float64 {
-		return *cmp.Or(knees[kneeOf(*d)].Meets, new(math.SmallestNonzeroFloat32)) /
-			*cmp.Or(d.Load, new(0.0))
+		return *cmp.Or(knees[kneeOf(*d)].Meets, new(math.SmallestNonzeroFloat32)) / *cmp.Or(d.Load, new(0.0))
 	})
 
 	for i, d := range []*study.Dependence{harder, easier} {

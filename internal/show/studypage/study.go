@@ -27,8 +27,8 @@ type Study struct {
 	tables          []page.Table
 	plots           []page.Plot
 	frontierPlots   []page.Plot // the first opens the page
-	exportOnlyPlots []page.Plot // only for files of their own
-	listsTrials     bool        // its tables with a head hold trials
+	exportOnlyPlots []page.Plot // exported as files, but not shown on the page
+	listsTrials     bool        // each table with a header row lists trials
 	memory          g.Node      // nil without a memory plan
 }
 
@@ -73,7 +73,7 @@ func OpenStudy(path string) (*Study, error) {
 	return newSweepStudy(&s.Sweep, records, rangesOf(s.Rows)), err
 }
 
-// rangesByDigest holds what real servers would show in place of each trial's means, by its digest.
+// rangesByDigest maps a trial's digest to the ranges in which its means are expected on real servers.
 type rangesByDigest map[string]*metrics.Expected
 
 func rangesOf(rows []byte) rangesByDigest {
@@ -106,8 +106,7 @@ func newRecommendationStudy(r *study.Recommendation, records []study.Record) *St
 		s.frontierSection(frontierHeadline(r) + "."),
 		fleetsSection(r, records),
 	}
-	s.memory = page.MemorySection("", page.MemoryBars(
-		"", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
+	s.memory = page.MemorySection("", page.MemoryBars("", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
 	s.plots = headroomPlots(r)
 	s.exportOnlyPlots = []page.Plot{costPlot(&study.Sweep{Target: r.Target}, records)} // on the page, the bars say more
 	return s
@@ -219,10 +218,7 @@ func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
 		p.Y.From = min(p.Y.From, m.At[1])
 	}
 
-	p.Series = lists.Filter(
-		[]page.Series{misses, meets},
-		func(s page.Series) bool { return s.Marks != nil },
-	)
+	p.Series = lists.Filter([]page.Series{misses, meets}, func(s page.Series) bool { return s.Marks != nil })
 	if p.Series == nil {
 		return p
 	}
@@ -247,8 +243,7 @@ func studyPlot(p page.Plot, width, height float64) g.Node {
 		}
 		return g.If(!s.Dashed, page.LegendKey(s.ColourName(), g.Text(s.Name)))
 	}
-	return page.HTMLPlot(p, width, height, page.Paragraph("axis", p.X.Label),
-		page.Toolbar(g.Map(p.Series, key)))
+	return page.HTMLPlot(p, width, height, page.Paragraph("axis", p.X.Label), page.Toolbar(g.Map(p.Series, key)))
 }
 
 // frontierSection shows the first plot of the frontier at full width. It is nil without one.
@@ -291,20 +286,17 @@ func (s *Study) WriteHTML(w io.Writer) error {
 
 	holdsTrials := func(t page.Table) bool { return s.listsTrials && t.Head != nil }
 	filled := lists.Filter(s.tables, func(t page.Table) bool { return t.Rows != nil })
-
 	trialTables := lists.Filter(filled, holdsTrials)
 	detailTables := slices.DeleteFunc(filled, holdsTrials)
 	plots := s.furtherPlots()
 
 	body := h.Body(s.opening.Render(),
-		h.Main(g.If(len(plots) > 0, page.Section(
-			"plots",
-			titleOfPlots(plots),
-			h.Div(h.Class("plots two"), g.Map(plots, plot)),
-		)), s.memory,
+		h.Main(
+			g.If(len(plots) > 0,
+				page.Section("plots", titleOfPlots(plots), h.Div(h.Class("plots two"), g.Map(plots, plot)))),
+			s.memory,
 			g.If(len(detailTables) > 0, page.Section("details", "In detail", g.Map(detailTables, table))),
-			g.If(len(trialTables) > 0,
-				page.Section("trials", "Trials", g.Map(trialTables, table)))),
+			g.If(len(trialTables) > 0, page.Section("trials", "Trials", g.Map(trialTables, table)))),
 		h.Footer(g.Text("Made by Reprise. This file loads nothing.")))
 	return h.Doctype(h.HTML(h.Lang("en"), page.Head(s.opening.Title), body)).Render(w)
 }
@@ -321,7 +313,7 @@ func titleOfPlots(plots []page.Plot) string {
 	return "Cost"
 }
 
-// hasOneX reports whether a plot has several points, and all lie above each other.
+// hasOneX reports whether a plot has several points, all with the same x.
 func hasOneX(p page.Plot) bool {
 	var xs []float64
 	for _, s := range p.Series {

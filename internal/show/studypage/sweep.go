@@ -20,8 +20,8 @@ func SweepScreen(s *study.Sweep, inFull bool) []page.Table {
 	return sweepTables(s, SweepRecords(s), inFull)
 }
 
-// sweepTables returns the answer of a sweep, its trials, what they assume, and its findings. A search of simulated
-// loads lists its trials only on demand, since it chose them to find the answer.
+// sweepTables returns the answer of a sweep, its trials, what they assume, and its findings. A simulated search lists
+// its trials only if inFull is set, since they are just steps towards the answer.
 func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Table {
 	answer := kneeTable(s)
 	answer.Title = describeMetCount(s, records) + "."
@@ -60,8 +60,7 @@ func (t *tradeoff) isRedundantColumn(key string) bool {
 
 // describeMetCount says how many trials meet the target, without a full stop.
 func describeMetCount(s *study.Sweep, records []study.Record) string {
-	count := fmt.Sprintf("%d of %s",
-		len(lists.Filter(records, meetsSLO)), human.Plural(len(records), "trial"))
+	count := fmt.Sprintf("%d of %s", len(lists.Filter(records, meetsSLO)), human.Plural(len(records), "trial"))
 	text := "SLO met in " + count
 	if !hasSLO(s) {
 		text = "No SLO was set; " + count + " served every request without overload"
@@ -157,9 +156,7 @@ type trialColumn struct {
 }
 
 func (c *trialColumn) knownIn(records []study.Record) bool {
-	return slices.ContainsFunc(records, func(r study.Record) bool {
-		return !math.IsNaN(r.Number(c.key))
-	})
+	return slices.ContainsFunc(records, func(r study.Record) bool { return !math.IsNaN(r.Number(c.key)) })
 }
 
 func (c *trialColumn) cell(r study.Record) page.Cell {
@@ -208,7 +205,7 @@ func isCacheAxis(key string) bool {
 	)
 }
 
-// differInReuse reports whether two trials are four points apart in their cache hits.
+// differInReuse reports whether the cache hit rates of some two trials are at least four percentage points apart.
 func differInReuse(records []study.Record) bool {
 	var hitRates []float64
 	for _, r := range records {
@@ -222,7 +219,8 @@ func differInReuse(records []study.Record) bool {
 // tokenColumns are the metrics by which systems compare across loads.
 func tokenColumns() []trialColumn {
 	return []trialColumn{
-		{study.PerUserColumn, "tok/s per user", human.Number}, {study.PerGPUColumn, "tok/s per GPU", human.Number},
+		{study.PerUserColumn, "tok/s per user", human.Number},
+		{study.PerGPUColumn, "tok/s per GPU", human.Number},
 		{study.PriceColumn, "$/M tok", page.Amount},
 	}
 }
@@ -323,9 +321,7 @@ func kneeTable(s *study.Sweep) (t page.Table) {
 			continue
 		}
 		text := describeKnee(&k, s.Axes[len(k.Labels)], hasSLO(s))
-		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string {
-			return k.Labels[i]
-		})
+		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
 		t.AddText(label, human.Join(": ", name, text))
 		label = ""
 	}

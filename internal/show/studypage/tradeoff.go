@@ -42,7 +42,7 @@ func (t *tradeoff) cost(p operatingPoint) float64 {
 	return 1 / p.perGPU
 }
 
-// cheapestAt returns the cheapest point of a curve that is at least so fast, or nil.
+// cheapestAt returns a curve's cheapest point that reaches the given speed per user, or nil.
 func (t *tradeoff) cheapestAt(c *costCurve, speed float64) (best *operatingPoint) {
 	for i, p := range c.points {
 		if p.perUser >= speed && (best == nil || t.cost(p) < t.cost(*best)) {
@@ -52,7 +52,8 @@ func (t *tradeoff) cheapestAt(c *costCurve, speed float64) (best *operatingPoint
 	return best
 }
 
-// leaderAt returns the curve with the cheapest point that is at least so fast, and that point, or nil.
+// leaderAt returns the cheapest point of any curve that reaches the given speed per user, and its curve. Both are nil
+// if no point is that fast.
 func (t *tradeoff) leaderAt(curves []costCurve, speed float64) (leader *costCurve, best *operatingPoint) {
 	for i := range curves {
 		if p := t.cheapestAt(&curves[i], speed); p != nil && (best == nil || t.cost(*p) < t.cost(*best)) {
@@ -63,7 +64,8 @@ func (t *tradeoff) leaderAt(curves []costCurve, speed float64) (leader *costCurv
 	return leader, best
 }
 
-// comparedSpeeds returns round speeds at which the curves have different points, the slowest first.
+// comparedSpeeds returns up to [study.ComparedSpeeds] round speeds, the slowest first. It skips a speed if each curve
+// has the same cheapest point at the next one.
 func (t *tradeoff) comparedSpeeds() []float64 {
 	fastest := 0.0
 	for _, c := range t.curves {
@@ -85,13 +87,13 @@ func (t *tradeoff) comparedSpeeds() []float64 {
 	return distinct[max(0, len(distinct)-study.ComparedSpeeds):]
 }
 
-// isNear reports whether a point, which may be nil, costs too little more than the best to tell them apart.
+// isNear reports whether p, which may be nil, costs at most 1 % more than the best point.
 func (t *tradeoff) isNear(p, best *operatingPoint) bool {
 	const near = 1.01
 	return p != nil && t.cost(*p) <= near*t.cost(*best)
 }
 
-// equalAt names the curves whose cost at a speed is near the least, or within the model's error of it.
+// equalAt names the curves that tie for the lowest cost at a speed: within 1 %, or within the model's error.
 func (t *tradeoff) equalAt(curves []costCurve, speed float64) (names []string) {
 	_, best := t.leaderAt(curves, speed)
 	for i := range curves {
@@ -263,9 +265,7 @@ func (t *tradeoff) plot(key, title string, metric func(operatingPoint) float64) 
 // tradeoffLoadAxis returns the axis of the load, if a sweep tries several systems under several loads. Else it is "".
 func tradeoffLoadAxis(axes []string, records []study.Record) string {
 	varies := func(axis string) bool {
-		return slices.ContainsFunc(records, func(r study.Record) bool {
-			return r[axis] != records[0][axis]
-		})
+		return slices.ContainsFunc(records, func(r study.Record) bool { return r[axis] != records[0][axis] })
 	}
 	load := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" && varies(axis) })
 	namesSystems := func(axis string) bool {

@@ -117,7 +117,8 @@ func (e *Exporter) Close() (err error) {
 	return err
 }
 
-// waitForQueue gives the queue its timeout, and as much more as the collector has asked to wait, up to maxRetryWait.
+// waitForQueue waits for the queue to drain, and cancels the sending if that takes longer than timeout. The collector's
+// Retry-After delays extend the wait, by at most maxRetryWait in total.
 func (e *Exporter) waitForQueue() {
 	for wait, extraBudget := timeout, maxRetryWait; wait > 0; extraBudget -= wait {
 		select {
@@ -143,7 +144,8 @@ func (e *Exporter) run(ctx context.Context) {
 	}
 }
 
-// collectBatch batches t with the tasks that arrive within batchDelay.
+// collectBatch batches t with the tasks that arrive within batchDelay. It stops early once the batch has batchSpans
+// spans, or the queue is closed and empty.
 func (e *Exporter) collectBatch(t *openTask) (batch ptrace.Traces, numTasks int) {
 	batch = ptrace.NewTraces()
 	resource := batch.ResourceSpans().AppendEmpty()
@@ -163,7 +165,8 @@ func (e *Exporter) collectBatch(t *openTask) (batch ptrace.Traces, numTasks int)
 	return batch, numTasks
 }
 
-// post sends a batch. After a transient failure it waits as long as the collector asks.
+// post sends a batch, in up to maxAttempts attempts. After a transient failure it waits at least as long as the
+// collector asks, but gives up if that exceeds maxRetryWait.
 func (e *Exporter) post(ctx context.Context, batch ptrace.Traces) error {
 	body, err := new(ptrace.ProtoMarshaler).MarshalTraces(batch)
 	if err != nil {
@@ -188,8 +191,8 @@ func (e *Exporter) post(ctx context.Context, batch ptrace.Traces) error {
 	}
 }
 
-// postOnce posts once. The OTLP specification allows a retry after 429, 502, 503 and 504, not before
-// Retry-After, and none after a partial success.
+// postOnce follows the OTLP specification, which allows a retry after 429, 502, 503 and 504, not before Retry-After,
+// and none after a partial success.
 func (e *Exporter) postOnce(ctx context.Context, body []byte) (canRetry bool, retryAfter time.Duration, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url, bytes.NewReader(body))
 	if err != nil {
@@ -214,7 +217,7 @@ func (e *Exporter) postOnce(ctx context.Context, body []byte) (canRetry bool, re
 	return false, 0, nil
 }
 
-// parsePartialSuccess reads partial_success from an ExportTraceServiceResponse, in either encoding. The
+// parsePartialSuccess reads partial_success from an ExportTraceServiceResponse, in JSON or protobuf. The
 // package that has its type would add gRPC to the program.
 func parsePartialSuccess(response []byte) (spans int64, reason string) {
 	if v := gjson.ParseBytes(response); v.IsObject() {
@@ -229,7 +232,8 @@ func parsePartialSuccess(response []byte) (spans int64, reason string) {
 	return int64(n), reason
 }
 
-// protoField returns a protobuf message from the value of a field on, or nil.
+// protoField returns the rest of a protobuf message, starting at the value of the field with the given number. It
+// returns nil if there is no such field.
 func protoField(message []byte, number protowire.Number) []byte {
 	for {
 		fieldNumber, _, size := protowire.ConsumeField(message)

@@ -75,12 +75,7 @@ func (s *Spans) Call(task *trace.Task, row *metrics.Row, call *rundir.LiveCall) 
 
 // Tool implements live.Observer.
 func (s *Spans) Tool(task *trace.Task, id string, startMs, endMs float64) {
-	s.endStep(task, id, timeline.Observed{
-		StartMs:   startMs,
-		FirstMs:   math.NaN(),
-		EndMs:     endMs,
-		Completed: true,
-	})
+	s.endStep(task, id, timeline.Observed{StartMs: startMs, FirstMs: math.NaN(), EndMs: endMs, Completed: true})
 }
 
 // End implements live.Observer. It sends the unfinished tasks.

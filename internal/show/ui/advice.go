@@ -38,10 +38,13 @@ func (cf *checkedForm) renderRefusedTrial(setupLetter string, trial *study.Point
 	return errorParagraph(withCapital(reason))
 }
 
-// adviceButton returns the button that applies advice to a setup or leads to its field, or nil if there is no such field.
+// adviceButton returns a button that applies advice to a setup, or that leads to the field which the advice concerns.
+// It returns nil if the form has no such field.
 func (cf *checkedForm) adviceButton(setupLetter string, advised advice.Advice) g.Node {
 	field, hasField := cf.fieldForKey(setupLetter, advised.Key)
-	scaleIsHidden := advised.Key == scaleField.configKey && cf.hasLog() && !hasField // the load is counted in another way
+
+	// The scale's field is hidden while the load of a log is counted in another way.
+	scaleIsHidden := advised.Key == scaleField.configKey && cf.hasLog() && !hasField
 
 	switch {
 	case advised.Key == "arrival."+byUsers && cf.loadKind() != byUsers:
@@ -71,7 +74,8 @@ func (cf *checkedForm) modelButtons(setupLetter string) g.Node {
 	}
 }
 
-// settingsButton returns the button that enters settings in the form, or nil if there are none or one has no field.
+// settingsButton returns a button that enters settings in the form. It returns nil if there are no settings, or if one
+// of them has no field.
 func (cf *checkedForm) settingsButton(setupLetter string, valuesByKey map[string]string) g.Node {
 	fieldValues := url.Values{}
 	var phrases []string
@@ -85,14 +89,14 @@ func (cf *checkedForm) settingsButton(setupLetter string, valuesByKey map[string
 		phrases = append(phrases, "“"+field.label+"” to "+field.valueLabel(value))
 	}
 
-	// An advised system prompt takes the place of the earlier turns.
+	// When the advice sets the system prompt, the button also clears "Earlier turns", which the system prompt replaces.
 	if fieldValues.Has(prefixField.name) {
 		fieldValues.Set(cachedField.name, "")
 	}
 	return g.If(phrases != nil, setFieldsButton("Set "+strings.Join(phrases, " and "), fieldValues))
 }
 
-// valueLabel returns a value as it is, or, if the field's menu shows another text for it, that text in quotes.
+// valueLabel returns the quoted text that the field's menu shows for value, or value itself if it has no other text.
 func (f formField) valueLabel(value string) string {
 	for _, o := range f.options {
 		if o.value == value && o.text != value {
@@ -129,7 +133,7 @@ func (cf *checkedForm) renderCommandError(setupLetter string, cmdErr *commandErr
 	return append(nodes, g.If(cmdErr.Problems == nil, errorParagraph(cmdErr.Message)))
 }
 
-// renderProblem shows one problem of a setup's command, with the button that follows its advice.
+// renderProblem shows one problem of a setup's command, with a button for the problem's advice.
 func (cf *checkedForm) renderProblem(setupLetter string, problem study.Problem) g.Node {
 	field, hasField := cf.fieldAtFault(setupLetter, problem)
 	if problem.Advice.Key == "" && problem.Key == modelField.configKey && !cf.usesFormModel(setupLetter) {
@@ -149,7 +153,7 @@ func (cf *checkedForm) renderProblem(setupLetter string, problem study.Problem) 
 	}
 	text := fields.rewordForPage(problem.Text, problem.Advice)
 
-	// Name the setting at fault, unless the text does so or there is advice. A leading key gets no capital.
+	// Name the setting at fault, unless the text already does or there is advice. A leading key is not capitalized.
 	subject := problem.Key
 	if hasField {
 		subject = field.quotedLabel()

@@ -23,7 +23,7 @@ const maxFormBytes = 256 << 10
 // domUpdates maps the ids of elements to their new content.
 type domUpdates map[string]g.Node
 
-// updateStream sends the elements that have changed, as a line of JSON.
+// updateStream sends each update to the browser as a line of JSON, without the elements whose HTML is unchanged.
 type updateStream struct {
 	w            http.ResponseWriter
 	sentHTMLByID map[string]string
@@ -57,8 +57,8 @@ func parseForm(w http.ResponseWriter, r *http.Request) (ok bool) {
 	return ok
 }
 
-// streamingHandler returns the handler of a form. The browser drops the request when a field changes or the
-// tab closes, which ends the context and so kills the children.
+// streamingHandler returns a handler that validates the posted form and streams the updates from answer. The browser
+// drops the request when a field changes or the tab closes, which cancels the context and so kills the child processes.
 func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, func(domUpdates))) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !parseForm(w, r) {
@@ -85,8 +85,8 @@ func (s *Server) streamingHandler(answer func(context.Context, *checkedForm, fun
 // setupResult is what is known of one setup so far.
 type setupResult struct {
 	letter       string
-	autoLayout   *study.Instance // the smallest that holds the requests, if the form leaves it open and one GPU does not
-	repairs      []study.Repair  // the defaults that were lowered so that its servers start
+	autoLayout   *study.Instance // the smallest layout that fits, if the form sets none and one GPU is too small
+	repairs      []study.Repair  // the defaults that were lowered so that the servers start
 	points       []study.Point   // in the order of their trials
 	knee         *study.Knee
 	deployments  []metrics.Deployment
@@ -108,13 +108,13 @@ func (r *setupResult) trialAtUserLoad() *study.Point {
 
 func (r *setupResult) hasEnded() bool { return r.sweep != nil || r.cmdErr != nil }
 
-// meetsSLO reports whether the setup meets the SLO at the user's load, and no finding voids that.
+// meetsSLO reports whether the setup meets the SLO at the user's load, and no finding invalidates that trial.
 func (r *setupResult) meetsSLO() bool {
 	p := r.trialAtUserLoad()
 	return p != nil && p.Meets != nil && *p.Meets && r.voidFindings == nil
 }
 
-// gpu returns the GPU of the field, or else of the setup's files, or "".
+// gpu returns the setup's GPU type as entered in the form, or else as its command reported it, or else "".
 func (r *setupResult) gpu(form *checkedForm) string {
 	gpu := form.get(gpuField.forSetup(r.letter))
 	for _, d := range r.deployments {
@@ -126,7 +126,8 @@ func (r *setupResult) gpu(form *checkedForm) string {
 	return gpu
 }
 
-// costOf returns what a fleet costs for an hour, or for its job: in dollars, which are 0 without a price, and in GPUs.
+// costOf returns a fleet's dollars per hour and its GPUs or, if job is not nil, the job's dollars and GPU-hours. The
+// dollars are 0 without a price, so cmp.Or of both results gives a cost by which to compare fleets.
 func costOf(gpus float64, usdPerHour *float64, job *study.Job) (usd, size float64) {
 	if job != nil {
 		return optional.Or(job.USD, 0), job.GPUHours
@@ -175,7 +176,7 @@ func (r *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 		r.findings = slices.Clone(p.Findings)
 		for i, f := range r.findings {
 			if r.contextTooShort(f.Advice.Key, f.Advice.Value) {
-				r.findings[i].Advice.Value = "" // its button then leads to the field
+				r.findings[i].Advice.Value = "" // so that the button leads to the field and sets no value
 			}
 		}
 		r.voidFindings = r.findings.Of(metrics.Void)
@@ -189,14 +190,13 @@ func (r *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 
 // contextTooShort reports whether a setting limits the context to less than the longest request.
 func (r *setupResult) contextTooShort(key, value string) bool {
-	return contextField.setsKey(key) &&
-		value != "" &&
-		r.sweep != nil &&
-		toNumber(value) < float64(r.sweep.LongestRequest)
+	return contextField.setsKey(key) && value != "" &&
+		r.sweep != nil && toNumber(value) < float64(r.sweep.LongestRequest)
 }
 
-// runSetup runs the command of a setup, and makes each change to the setup through update. If the servers hold the
-// requests only with lower defaults, or on more GPUs where the form leaves that open, it runs the command again with those.
+// runSetup runs the command of a setup, and makes each change to the setup through update. If the requests fit only
+// with lowered defaults, or only on more GPUs and the form sets no layout, it applies that change and runs the command
+// again.
 func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupResult, update func(change func())) {
 	var result study.Sweep
 	err := s.executor.runJSON(ctx, form.sweepCommand(setup), &result, func(e study.Event) {
@@ -225,7 +225,8 @@ func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupRe
 	s.runSetup(ctx, form, setup, update)
 }
 
-// streamResults runs the command of each setup, and redraws the page after every event.
+// streamResults runs the command of each setup, and redraws the page after every event. Meanwhile it compares the
+// uploaded engine logs and benchmarks with the setups.
 func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func(domUpdates)) {
 	var setups []*setupResult
 	for _, setupLetter := range form.setupLetters() {
@@ -268,7 +269,7 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 		}
 	}
 
-	// Compare the benchmarks with the first setup. One that differs because its requests queued is left out of the fit.
+	// Compare the benchmarks with the first setup. The fit omits a benchmark that differs because its requests queued.
 	var fittable []upload
 	var loads []measuredLoad
 	for _, file := range form.filesBySlot[benchmarkFile] {
@@ -292,8 +293,8 @@ func (s *Server) streamResults(ctx context.Context, form *checkedForm, send func
 	simulations.Wait()
 }
 
-// resultUpdates renders the results so far. It leaves out what is not known yet, so that the old content stays there,
-// dimmed.
+// resultUpdates renders the results so far. It omits the elements whose content is not yet known, so the browser keeps
+// showing their old content, dimmed.
 func resultUpdates(form *checkedForm, setups []*setupResult) domUpdates {
 	updates := domUpdates{}
 	for _, setup := range setups {

@@ -18,7 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// isAboutLoad reports whether a finding tells how servers bore their load, which says nothing of a setup that would not start.
+// isAboutLoad reports whether a finding describes the servers' behaviour under load. Such a finding is meaningless for
+// a setup that would not start.
 func isAboutLoad(f metrics.Finding) bool {
 	return slo.DescribesStrain(f) || slices.Contains([]string{
 		"long_prompts", "rejected", "saturated", "not_completed", "short_window",
@@ -26,13 +27,15 @@ func isAboutLoad(f metrics.Finding) bool {
 	}, f.Code)
 }
 
-// otherFindings returns the findings of the whole sweep, and the cautions that only other loads than the user's have,
-// since those bear on the capacity.
+// otherFindings returns the findings about the sweep as a whole, and the cautions that arose only at loads other than
+// the user's. Those cautions matter because the capacity comes from these other trials.
 func (r *setupResult) otherFindings(form *checkedForm) (findings metrics.Findings) {
 	for _, f := range r.sweep.Findings {
 		trialFinding, trial := r.nearestTrialWith(f)
 		isShown := r.voidFindings.Has(f.Code) || r.findings.Of(metrics.Caution).Has(f.Code)
-		contradictsVerdict := f.Code == "long_prompts" && !r.meetsSLO() // it says that the fleet meets the SLO at a lower load
+
+		// A "long_prompts" finding says that the fleet meets the SLO, although its trial had a lower load.
+		contradictsVerdict := f.Code == "long_prompts" && !r.meetsSLO()
 		if trial == nil {
 			findings.Join(f)
 		} else if f.Weight != metrics.Note && !isShown && !contradictsVerdict && trial.Load != nil {
@@ -42,8 +45,8 @@ func (r *setupResult) otherFindings(form *checkedForm) (findings metrics.Finding
 	return findings
 }
 
-// nearestTrialWith returns the trial nearest to the capacity that has a finding of the same kind, and its finding, or
-// nil.
+// nearestTrialWith looks for the trials that have a finding with the code and setting of f. It returns the trial whose
+// load is nearest to the capacity, with that finding. nearest is nil if there is no such trial.
 func (r *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Finding, nearest *study.Point) {
 	capacity := optional.Or(cmp.Or(r.knee, &study.Knee{}).Meets, 0)
 	distance := func(p *study.Point) float64 {
@@ -62,7 +65,8 @@ func (r *setupResult) nearestTrialWith(f metrics.Finding) (finding metrics.Findi
 	return finding, nearest
 }
 
-// scenarios returns the other assumptions under which the capacity differs. Slower servers are one of them.
+// scenarios returns the alternative assumptions that change the capacity. It adds the case of slower servers if the
+// sweep found their limit.
 func (r *setupResult) scenarios() []study.Dependence {
 	if r.sweep == nil || r.knee == nil || !r.wasSimulated() {
 		return nil
@@ -79,7 +83,8 @@ func (r *setupResult) scenarios() []study.Dependence {
 	return scenarios
 }
 
-// lowestCapacityText names the scenario with the lowest capacity, or is "" if none differs from the setup's.
+// lowestCapacityText returns the capacity and the condition of the worst scenario among those whose capacity differs
+// from the setup's, or "" if there is none.
 func (r *setupResult) lowestCapacityText() string {
 	load := func(d study.Dependence) float64 { return optional.Or(d.Load, 0) }
 	others := lists.Filter(r.scenarios(), func(d study.Dependence) bool {
@@ -116,7 +121,8 @@ func (r *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
 		h.P(h.Class("caution"), g.Textf("It may %s the SLO %s.", verb, strings.Join(conditions, ", or "))))
 }
 
-// renderCautions shows what may change the decision, and so stays in view.
+// renderCautions shows the warnings that may change the user's decision. Unlike the assumptions, they are not
+// collapsed.
 func (r *setupResult) renderCautions(form *checkedForm) g.Node {
 	nodes := g.Map(r.repairs, func(repair study.Repair) g.Node {
 		f, _ := setupField(repair.Key)
@@ -128,7 +134,8 @@ func (r *setupResult) renderCautions(form *checkedForm) g.Node {
 		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(r.sweep.NotRead, ", ")+"."))
 	}
 
-	// If the server would not start, renderStartFailure shows the void findings, and those about load mean nothing.
+	// If the server would not start, renderStartFailure already shows the void findings, and findings about load are
+	// meaningless.
 	shown := r.findings
 	if r.failsToStart() {
 		shown = lists.Filter(shown, func(f metrics.Finding) bool {
@@ -155,15 +162,12 @@ func (r *setupResult) renderAssumptions(form *checkedForm) g.Node {
 	// For an overloaded setup, the hint "near capacity" would contradict the verdict.
 	p := r.trialAtUserLoad()
 	isOverloaded := !r.meetsSLO() && p.Expected != nil && p.Expected.NearCapacity
-	nodes = append(nodes,
-		g.If(!isOverloaded && !form.isBatch(), hint(page.RangeOf(p.Expected))))
+	nodes = append(nodes, g.If(!isOverloaded && !form.isBatch(), hint(page.RangeOf(p.Expected))))
 
 	for _, f := range r.findings.Of(metrics.Note) {
 		nodes = append(nodes, form.renderFinding(r.letter, "hint", f))
-		if canFit := r.letter == allSetupLetters[0] &&
-			form.filesBySlot[fittedFile] == nil &&
-			form.filesBySlot[benchmarkFile] == nil; canFit &&
-			f.Code == "unmeasured" {
+		if canFit := r.letter == allSetupLetters[0] && form.filesBySlot[fittedFile] == nil &&
+			form.filesBySlot[benchmarkFile] == nil; canFit && f.Code == "unmeasured" {
 			nodes = append(nodes, h.P(pickFileButton("Add a benchmark of your server")))
 		}
 	}

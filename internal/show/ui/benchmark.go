@@ -36,8 +36,8 @@ type metricComparison struct {
 	Position                      string
 }
 
-// trafficValues returns the values that give the form the traffic of a benchmark. Its load stays if the benchmark
-// states none.
+// trafficValues returns the field values that give the form the benchmark's traffic. If the benchmark states no load,
+// the form keeps its own, whose kind is loadKind.
 func (l measuredLoad) trafficValues(loadKind string) formValues {
 	v := formValues{loadKindField.name: {loadKind}}
 	for _, kind := range []string{byRate, byConcurrency, byBatch} {
@@ -54,7 +54,8 @@ func (l measuredLoad) trafficValues(loadKind string) formValues {
 	return v
 }
 
-// renderLoadTable shows the metrics of a load, and offers its traffic unless a log is the traffic.
+// renderLoadTable shows the measured and expected metrics of one load of a benchmark. It adds a button that copies the
+// load's traffic into the form, unless the form takes its traffic from a log.
 func (cf *checkedForm) renderLoadTable(load measuredLoad) g.Node {
 	t := page.Table{Head: page.Cells("", "measured", "expected", "usual range", "")}
 	add := func(name string, metric *metricComparison, format func(float64) string) {
@@ -80,7 +81,7 @@ type explanation struct {
 	panel        g.Node
 	loads        []measuredLoad
 	speedDiffers bool // the speed of a benchmark is not as expected
-	hasQueueing  bool // its requests waited longer than any speed explains
+	hasQueueing  bool // the benchmark's requests waited too long for a difference in speed to explain it
 }
 
 // explainFile compares a benchmark's result or an engine's log with a setup.
@@ -117,7 +118,7 @@ func (s *Server) explainFile(
 		status = statusPill(styleUnknown, "No verdict")
 	} else if *report.Normal {
 		status = statusPill(styleGood, "As expected")
-	} else if file.kind != benchmarkFile { // it may be as fast as expected, and have a queue
+	} else if file.kind != benchmarkFile { // the logged server may be as fast as expected, and still have a queue
 		status = statusPill(styleBad, "Needs attention")
 	} else {
 		result.speedDiffers = true
@@ -170,7 +171,8 @@ func (r startupRemedy) valuesByKey() map[string]string {
 	return settings
 }
 
-// comparisonBasis says with what a command has compared a file, and what the cards take from that file.
+// comparisonBasis returns the text that says which server a file was compared with, and how the file relates to the
+// setups.
 func (cf *checkedForm) comparisonBasis(setupLetter string, file upload, server string) string {
 	text := "The expected figures are for " + cmp.Or(server, "such a server") + ", before any fit"
 	switch file.kind {
@@ -183,12 +185,13 @@ func (cf *checkedForm) comparisonBasis(setupLetter string, file upload, server s
 	return text + ". If you measured another model or GPU, change setup A to match. Times are medians, or else means."
 }
 
-// useAsTrafficButton returns the button that makes an engine's log the traffic, with the others beside it, if it counts
-// requests.
+// useAsTrafficButton returns a button that takes the traffic from log and from the other uploaded engine logs of the
+// setup or the benchmark slot that count requests. It returns nil if log counts none, or if the form already has a
+// traffic log.
 func (cf *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node {
 	var ids []string
-	for _, file := range slices.Concat(
-		cf.filesBySlot[serverSlot.forSetup(setupLetter).name], cf.filesBySlot[benchmarkFile]) {
+	for _, file := range slices.Concat(cf.filesBySlot[serverSlot.forSetup(setupLetter).name],
+		cf.filesBySlot[benchmarkFile]) {
 		if file.hasRequests {
 			ids = append(ids, filepath.Base(file.path))
 		}

@@ -31,7 +31,8 @@ func (r *setupResult) failsToStart() bool {
 	return p != nil && p.Reason == study.WouldNotStart
 }
 
-// lacksVerdict reports whether a setup that ran has no verdict.
+// lacksVerdict reports whether the trial at the user's load, which must exist, has no verdict, or meets the SLO but is
+// invalidated by a finding.
 func (r *setupResult) lacksVerdict() bool {
 	meets := r.trialAtUserLoad().Meets
 	return meets == nil || (*meets && r.voidFindings != nil)
@@ -91,21 +92,22 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 		renderVerdict(style, text, h.Span(g.Text(trial.Percentile+":")),
 			renderLatency(trial, "TTFT", trial.TTFTMs, form.get(ttftField)),
 			renderLatency(trial, "TPOT", trial.TPOTMs, form.get(tpotField))),
-		h.Div(h.Class("figures"), r.capacityTile(form), costTile(trial)), r.renderThroughput(*trial, style == styleBad),
+		h.Div(h.Class("figures"), r.capacityTile(form), costTile(trial)),
+		r.renderThroughput(*trial, style == styleBad),
 		g.Iff(style == styleBad && trial.Attainment != nil, func() g.Node {
 			if trial.Overloaded {
 				return paragraph("Your load overloads this setup, so its queue keeps growing.")
 			}
-			return paragraph(
-				"At your load, " + human.Attainment(*trial.Attainment) + " of the requests are fast enough.")
+			return paragraph("At your load, " + human.Attainment(*trial.Attainment) + " of the requests are fast enough.")
 		}),
 		g.Iff(r.cmdErr != nil, func() g.Node { return form.renderCommandError(r.letter, r.cmdErr) }),
-		g.If(style != styleUnknown, r.renderVerdictCaveat(form)), h.Div(h.Class("actions"), r.moreGPUsButton()),
+		g.If(style != styleUnknown, r.renderVerdictCaveat(form)),
+		h.Div(h.Class("actions"), r.moreGPUsButton()),
 	}
 }
 
-// renderThroughput gives the rate and the price of output tokens at the user's load, and at the capacity. A load that
-// misses the SLO has no price.
+// renderThroughput shows the rate and the price of output tokens at the user's load and at the capacity. It omits the
+// price at the user's load if missesSLO is set.
 func (r *setupResult) renderThroughput(atUserLoad study.Point, missesSLO bool) g.Node {
 	line := func(where string, p *study.Point) g.Node {
 		return h.P(h.Span(g.Text(where+": ")),
@@ -140,7 +142,7 @@ func tokenPriceText(p *study.Point) string {
 	return page.Dollars(*p.USDPerMillion) + " per million"
 }
 
-// renderBatch says when the setup ends the job, and what that costs.
+// renderBatch shows how long the setup takes for the batch, and what the batch costs.
 func (r *setupResult) renderBatch(form *checkedForm, trial *study.Point) g.Node {
 	verdict := renderVerdict(styleBad, "Does not "+form.goalText())
 	if r.lacksVerdict() || form.isContradicted(r.letter) {
@@ -155,13 +157,8 @@ func (r *setupResult) renderBatch(form *checkedForm, trial *study.Point) g.Node 
 	if trial.Job.USD != nil {
 		price = tile("cost", "Cost", page.Dollars(*trial.Job.USD), "in all", tokenPriceText(trial)+" output tokens")
 	}
-	duration := tile(
-		"duration",
-		"Duration",
-		human.Duration(trial.Job.EndMs),
-		"on "+formatExact(*trial.GPUs)+" "+page.Plural(*trial.GPUs, "GPU"),
-		throughputText(trial),
-	)
+	duration := tile("duration", "Duration", human.Duration(trial.Job.EndMs),
+		"on "+formatExact(*trial.GPUs)+" "+page.Plural(*trial.GPUs, "GPU"), throughputText(trial))
 
 	return g.Group{
 		verdict,
@@ -171,7 +168,8 @@ func (r *setupResult) renderBatch(form *checkedForm, trial *study.Point) g.Node 
 	}
 }
 
-// shorterContext returns the context with which the servers would start, if that holds the longest request, or else 0.
+// shorterContext returns the context limit, in tokens, with which the servers would start. It returns 0 if there is
+// none, if the longest request exceeds it, or if the setup does not have exactly one pool.
 func (r *setupResult) shorterContext() int {
 	if len(r.deployments) != 1 ||
 		r.contextTooShort(contextField.configKey, strconv.Itoa(r.deployments[0].ContextThatFits)) {
@@ -180,14 +178,14 @@ func (r *setupResult) shorterContext() int {
 	return r.deployments[0].ContextThatFits
 }
 
-// moreGPUsButton offers the smallest layout that holds the requests, if the setup's does not.
+// moreGPUsButton offers the smallest layout that fits the requests, if the setup's layout is too small.
 func (r *setupResult) moreGPUsButton() g.Node {
 	return g.Iff(r.sweep != nil && r.sweep.Layout != nil, func() g.Node {
 		return r.layoutButton(r.sweep.Layout)
 	})
 }
 
-// renderStartFailure gives the engine's reasons, and offers the context or the layout with which it would start.
+// renderStartFailure shows why the engine would not start, and offers a context limit or a layout with which it would.
 func (r *setupResult) renderStartFailure(form *checkedForm) g.Node {
 	offer := r.moreGPUsButton()
 	if tokens := r.shorterContext(); tokens > 0 {
@@ -235,10 +233,7 @@ func renderLatency(p *study.Point, name string, ms *float64, limitMs string) g.N
 		return nil
 	}
 	return h.Span(h.Title(p.Percentile+" at your load"), g.Text(name+" "),
-		h.B(
-			g.If(limitMs != "" && *ms > toNumber(limitMs), h.Class(styleBad)),
-			g.Text(human.Duration(*ms)),
-		))
+		h.B(g.If(limitMs != "" && *ms > toNumber(limitMs), h.Class(styleBad)), g.Text(human.Duration(*ms))))
 }
 
 func tile(class, name, value, unit, remark string) g.Node {
@@ -258,14 +253,11 @@ func (r *setupResult) capacityTile(form *checkedForm) g.Node {
 	case k == nil || (k.Meets == nil && k.Fails == nil):
 		return tile("capacity", name, human.Missing, "", "not found")
 	case k.Meets == nil:
-		return tile("capacity", name, "none", "", cmp.Or(r.lowestCapacityText(),
-			"no load that was tried meets the SLO"))
+		return tile("capacity", name, "none", "", cmp.Or(r.lowestCapacityText(), "no load that was tried meets the SLO"))
 	case k.Fails == nil:
-		return tile("capacity", name, "≥\u00a0"+formatExact(*k.Meets),
-			form.loadUnitFor(*k.Meets), r.lowestCapacityText())
+		return tile("capacity", name, "≥\u00a0"+formatExact(*k.Meets), form.loadUnitFor(*k.Meets), r.lowestCapacityText())
 	default:
-		return tile("capacity", name, formatExact(*k.Meets),
-			form.loadUnitFor(*k.Meets), r.lowestCapacityText())
+		return tile("capacity", name, formatExact(*k.Meets), form.loadUnitFor(*k.Meets), r.lowestCapacityText())
 	}
 }
 
@@ -273,16 +265,11 @@ func costTile(p *study.Point) g.Node {
 	if p.USDPerHour == nil {
 		return tile("cost", "Cost", formatExact(*p.GPUs), page.Plural(*p.GPUs, "GPU"), "no price entered")
 	}
-	return tile(
-		"cost",
-		"Cost",
-		page.Dollars(*p.USDPerHour),
-		"an hour",
-		"for "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"),
-	)
+	return tile("cost", "Cost", page.Dollars(*p.USDPerHour), "an hour",
+		"for "+formatExact(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"))
 }
 
-// renderMemory shows the memory of each pool, and tells the script what the empty fields stand for.
+// renderMemory shows the memory of each pool, and passes the browser's script the values used for the empty fields.
 func (r *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 	if r.autoLayout != nil {
 		nodes = append(nodes, hint(r.autoLayout.Layout+" is the smallest layout that holds your requests."))
@@ -291,12 +278,11 @@ func (r *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 	for _, d := range r.deployments {
 		if form.describesServer(r.letter) || form.hasCorrection() || len(r.deployments) > 1 {
 			nodes = append(nodes, hint("Simulated as "+
-				human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.",
-					d.Instances, d.Model, d.Layout, d.Rules))))
+				human.Join(" ", d.Name, fmt.Sprintf("%d × %s, %s, %s.", d.Instances, d.Model, d.Layout, d.Rules))))
 		}
 		if d.Memory != nil {
 			memory := page.PoolMemory(d)
-			if r.failsToStart() { // its mean request would leave out the rejected ones
+			if r.failsToStart() { // the remark's mean request length would omit the rejected requests
 				memory.Remark = ""
 			} else if d.Holds != nil && d.Instances > 1 {
 				memory.Remark += fmt.Sprintf(" across %d replicas", d.Instances)
@@ -331,7 +317,6 @@ func (r *setupResult) renderMemory(form *checkedForm) (nodes g.Group) {
 	return append(nodes, h.Span(h.Hidden(""), h.Data("used", used.Encode())))
 }
 
-// layoutButton returns the button that gives the setup a layout.
 func (r *setupResult) layoutButton(layout *study.Instance) g.Node {
 	changes := url.Values{}
 	for key, n := range layout.Settings {
@@ -342,16 +327,16 @@ func (r *setupResult) layoutButton(layout *study.Instance) g.Node {
 	return setFieldsButton(human.Join(" as ", "Use "+human.Plural(layout.GPUs, "GPU"), layout.Layout), changes)
 }
 
-// renderShortage says by how much the model is too large, and offers each change with which the server starts.
+// renderShortage shows by how much the model is too large, with buttons for the changes that would let the server
+// start.
 func (r *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage) g.Node {
 	var offers g.Group
 	if shortage.Layout != nil {
 		offers = append(offers, r.layoutButton(shortage.Layout))
 	}
 	for _, change := range shortage.Starts {
+		// Skip a change that has no field, and a TP size if a whole layout is already offered.
 		f, ok := setupField(change.Key)
-
-		// Skip a change that has no field, and a TP size if a whole layout is offered already.
 		if !ok || (f.name == tpField.name && shortage.Layout != nil) {
 			continue
 		}
@@ -375,9 +360,7 @@ func (r *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage
 			formatGB(shortage.Memory.Usable))),
 		memory.Bar(),
 		h.Div(h.Class("actions"), offers),
-		g.If(
-			offers == nil,
-			hint("No single change was found with which it starts. Try a larger GPU, or more GPUs and smaller weights together."),
-		),
+		g.If(offers == nil,
+			hint("No single change was found with which it starts. Try a larger GPU, or more GPUs and smaller weights together.")),
 	}
 }

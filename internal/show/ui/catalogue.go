@@ -17,7 +17,7 @@ import (
 // catalogue holds what "reprise catalog" lists.
 type catalogue struct {
 	models       []catalogueModel
-	optionsByKey map[string][]menuOption // by configuration key, for the fields whose options the catalogue lists
+	optionsByKey map[string][]menuOption // for the fields whose options come from the catalogue, by configuration key
 }
 
 type catalogueModel struct {
@@ -52,10 +52,8 @@ func (c *catalogue) load(ctx context.Context, executor *executor) error {
 	}
 
 	for _, engine := range engines {
-		c.optionsByKey[engineField.configKey] = append(c.optionsByKey[engineField.configKey], menuOption{
-			value: engine.Name,
-			text:  engine.Name,
-		})
+		c.optionsByKey[engineField.configKey] = append(c.optionsByKey[engineField.configKey],
+			menuOption{value: engine.Name, text: engine.Name})
 		versions := slices.DeleteFunc(engine.Rules, func(rules string) bool {
 			return !strings.HasPrefix(rules, engine.Name)
 		})
@@ -65,21 +63,19 @@ func (c *catalogue) load(ctx context.Context, executor *executor) error {
 
 	for _, router := range routers {
 		if router.Key == routerField.configKey {
-			c.optionsByKey[routerField.configKey] = append(c.optionsByKey[routerField.configKey], menuOption{
-				value: router.Name,
-				text:  router.Name,
-			})
+			c.optionsByKey[routerField.configKey] = append(c.optionsByKey[routerField.configKey],
+				menuOption{value: router.Name, text: router.Name})
 		}
 	}
 	return err
 }
 
-// optionsFor returns the choices of a field, or nil if its value is typed.
+// optionsFor returns the menu options of a field, or nil for a text field.
 func (c *catalogue) optionsFor(f formField) []menuOption {
 	return slices.Concat(f.options, c.optionsByKey[f.configKey])
 }
 
-// modelNamed returns the catalogue's name for a text such as Qwen/Qwen3-32B, or "". It is never a path.
+// modelNamed returns the catalogue's name for a text such as Qwen/Qwen3-32B, or "". The result is never a path.
 func (c *catalogue) modelNamed(text string) string {
 	if c.findModel(text) != nil {
 		return text
@@ -96,12 +92,11 @@ func (c *catalogue) modelNamed(text string) string {
 // modelSizeSuffix matches the end of a model's name, from its size on.
 var modelSizeSuffix = regexp.MustCompile(`-[\d.x]+b\b.*`)
 
-// modelFamily returns the models whose names add a size to a text such as llama3.3.
+// modelFamily returns the models whose names are text, such as llama3.3, followed by a size.
 func (c *catalogue) modelFamily(text string) (names []string) {
 	for _, m := range c.models {
 		name, isFullMatch := arch.Match(text + modelSizeSuffix.FindString(m.Name))
-		if isFullMatch &&
-			!slices.ContainsFunc(names, func(other string) bool { return strings.HasPrefix(name, other) }) {
+		if isFullMatch && !slices.ContainsFunc(names, func(other string) bool { return strings.HasPrefix(name, other) }) {
 			names = append(names, name)
 		}
 	}
@@ -135,7 +130,7 @@ func (c *catalogue) modelNames() (names []string) {
 	return names
 }
 
-// modelsLike returns the names that a text may mean.
+// modelsLike returns the model names to suggest for a text that names no model.
 func (c *catalogue) modelsLike(text string) []string {
 	if family := c.modelFamily(text); family != nil {
 		return family

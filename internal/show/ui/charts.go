@@ -14,10 +14,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// Each axis ends at a "beyond" multiple of a reference: the SLO for latency, the misses that the SLO allows for
-// attainment, and the highest capacity for load. It extends to include the user's load only up to the "farthest"
-// multiple, because the curves would otherwise shrink to a line. If even the best run misses the SLO, that run's value
-// is the reference of the "farthest" multiple.
+// These factors set where the axes end. Each axis has a reference value: the SLO's limit for latency, the fraction of
+// misses that the SLO allows for attainment, and the highest capacity for load. An axis normally ends at its "beyond"
+// factor times the reference. It grows to include the point at the user's load, but the "farthest" factor limits that
+// growth, because the curves would otherwise shrink to a line. farthestLoad multiplies the axis's normal end. The other
+// two multiply the reference, or the best trial's value if even that trial misses the SLO.
 const (
 	beyondSLO, farthestLatency   = 1.5, 3
 	beyondMisses, farthestMisses = 4, 10
@@ -43,14 +44,15 @@ func loadAxisMax(setups []*setupResult, load float64) (end float64) {
 	return end
 }
 
-// loadCharts holds what the charts of some setups that ran have in common.
+// loadCharts holds what the charts have in common: the form, the setups that were simulated, and the load axis.
 type loadCharts struct {
 	*checkedForm
 	setups   []*setupResult
 	loadAxis page.Axis
 }
 
-// renderCharts shows where each capacity ends, what the loads below it cost, and which latency is the cause.
+// renderCharts plots attainment, cost, TTFT and TPOT. The charts show each setup's capacity, what lower loads cost, and
+// which latency limits the capacity.
 func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 	charts := loadCharts{checkedForm: form, setups: simulatedSetups(setups)}
 	if len(charts.setups) == 0 || form.isBatch() {
@@ -90,10 +92,9 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 		hint(note))
 }
 
-// renderChart draws a plot. The name of its SLO's line stands beside the title, where no curve can cross it.
+// renderChart draws a plot. slo labels the SLO's line, and is placed beside the title, where no curve can cross it.
 func renderChart(p page.Plot, slo string, notes ...g.Node) g.Node {
-	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label),
-		page.Paragraph("target", slo), g.Group(notes))
+	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label), page.Paragraph("target", slo), g.Group(notes))
 }
 
 // plotAgainstLoad returns the plot of a metric, without its y axis, and the values at the user's load.
@@ -122,13 +123,13 @@ func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (plot
 }
 
 func (c loadCharts) attainmentChart() g.Node {
-	const margin = 0.04 // of the axis, so that a line along 100 % stays whole
+	const margin = 0.04 // a fraction of the axis, so that a line along 100 % is not clipped
 	plot, atLoad := c.plotAgainstLoad("attainment", "Requests within the SLO", attainmentMetric)
 	target := toNumber(c.get(attainField)) / 100
 
 	var notes g.Group
 	for _, setup := range c.setups {
-		if setup.sweep != nil { // a configuration may set what the field cannot hold
+		if setup.sweep != nil { // a configuration file may set a target that the field's menu lacks
 			target = cmp.Or(setup.sweep.Target.Attain, target)
 		}
 
@@ -153,11 +154,7 @@ func (c loadCharts) attainmentChart() g.Node {
 }
 
 func (c loadCharts) latencyChart(title string, metric trialMetric, limitField formField) g.Node {
-	plot, atLoad := c.plotAgainstLoad(
-		limitField.name,
-		title+", "+c.setups[0].trialAtUserLoad().Percentile,
-		metric,
-	)
+	plot, atLoad := c.plotAgainstLoad(limitField.name, title+", "+c.setups[0].trialAtUserLoad().Percentile, metric)
 	plot.Y.Unit = "ms"
 	limitMs := toNumber(c.get(limitField))
 

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-// slowdownPercent is the error of the model that the second curve assumes.
+// slowdownPercent is how much slower than predicted the servers are in each setup's second curve (--model-error).
 const slowdownPercent = "25"
 
 // argsFor returns the command-line arguments for the fields that have a value.
@@ -23,7 +23,7 @@ func (v formValues) argsFor(fields ...formField) (args []string) {
 		if value == "" {
 			continue
 		}
-		if f.name == cachedField.name { // its flag counts the system prompt too
+		if f.name == cachedField.name { // --cached includes the system prompt, but the field does not
 			value = formatDecimal(toNumber(value) + math.Ceil(1000*v.systemPromptPercent())/1000)
 		}
 		args = append(args, f.formatArg(value))
@@ -31,7 +31,7 @@ func (v formValues) argsFor(fields ...formField) (args []string) {
 	return args
 }
 
-// withFiles adds files to a command, each after a flag.
+// withFiles adds an argument for each file: the file's path, prefixed with flag.
 func (c command) withFiles(flag string, files ...upload) command {
 	for _, file := range files {
 		c = c.withArgs(flag + file.path)
@@ -60,7 +60,7 @@ func (cf *checkedForm) serverCommand(name, setupLetter string, fields ...formFie
 	return cf.withSetup(cmd, setupLetter, fields)
 }
 
-// withSetup adds the model of a setup, its settings that no field holds, and some of its fields.
+// withSetup adds a setup's model, the settings from its files that no field overrides, and the listed fields.
 func (cf *checkedForm) withSetup(cmd command, setupLetter string, fields []formField) command {
 	if cf.usesFormModel(setupLetter) && cf.modelName != "" {
 		cmd = cmd.withArgs(modelField.formatArg(cf.modelName))
@@ -75,7 +75,7 @@ func (cf *checkedForm) withSetup(cmd command, setupLetter string, fields []formF
 				continue
 			}
 
-			// A field overrides the file, unless it is empty, or cannot be empty and still has its first value.
+			// A field overrides the file, unless the field is empty, or is required and still has its example value.
 			f, hasField := cf.fieldForKey(setupLetter, setting.Key)
 			isUntouched := cf.get(f) == "" || (f.required && cf.get(f) == f.example)
 			if !hasField || isUntouched {
@@ -94,16 +94,16 @@ func (cf *checkedForm) withSetup(cmd command, setupLetter string, fields []formF
 	return cmd
 }
 
-// withRequests adds the logs, or the lengths of assumed requests.
+// withRequests adds the rebuilt traffic, or else the logs and the fields that describe the requests.
 func (cf *checkedForm) withRequests(cmd command) command {
 	if cf.rebuiltTraffic != nil {
 		return cmd.withFiles("--trace=", cf.rebuiltTraffic.file)
 	}
-	return cmd.withFiles("--trace=", cf.filesBySlot[logFile]...).
-		withArgs(cf.argsFor(cf.requestFields()...)...)
+	return cmd.withFiles("--trace=", cf.filesBySlot[logFile]...).withArgs(cf.argsFor(cf.requestFields()...)...)
 }
 
-// withTraffic adds all but the servers and the kind of load to a command.
+// withTraffic adds the fitted model, the requests, their burstiness and the SLO. The caller adds the load, except for
+// the size of a batch.
 func (cf *checkedForm) withTraffic(cmd command, setupLetter string) command {
 	cmd = cf.withFit(cmd, setupLetter)
 	cmd = cf.withRequests(cmd)
@@ -127,8 +127,8 @@ func (cf *checkedForm) withTraffic(cmd command, setupLetter string) command {
 	return cmd.withArgs("--slo=" + strings.Join(bounds, ",")).withArgs(cf.argsFor(attainField)...)
 }
 
-// sweepCommand returns the command for all metrics of a setup: the user's load, the highest one, and both on slower
-// servers. A batch has only one run.
+// sweepCommand returns the command that gives all metrics of a setup. It simulates the user's load and searches for the
+// highest load, and repeats both with slower servers. A batch has only one run.
 func (cf *checkedForm) sweepCommand(setup *setupResult) command {
 	cmd := cf.serverCommand("sweep", setup.letter, setupFields...)
 	for _, f := range layoutFields {
@@ -150,7 +150,8 @@ func (cf *checkedForm) sweepCommand(setup *setupResult) command {
 	)
 }
 
-// recommendCommand returns the command that searches for a fleet which keeps some fields of a setup. It lacks the GPUs.
+// recommendCommand returns the command that searches for a fleet with the setup's values of fixedFields.
+// [fleetSearch.command] adds the GPU types and their prices.
 func (cf *checkedForm) recommendCommand(setupLetter string, fixedFields []formField) command {
 	cmd := cf.withTraffic(cf.serverCommand("recommend", setupLetter, fixedFields...), setupLetter)
 	if cf.isBatch() {
@@ -191,17 +192,15 @@ func (cf *checkedForm) argsFromCorrection(setupLetter string) (args []string) {
 
 	add(true, gpuField.forSetup(setupLetter), correction.fittedGPU)
 	add(!cf.describesServer(setupLetter) && cf.filesBySlot[modelFile] == nil, modelField, correction.fittedModel)
-	add(
-		!cf.describesServer(setupLetter),
-		tpField.forSetup(setupLetter),
-		strconv.Itoa(max(1, correction.fittedServer.TensorParallel)),
-	)
+	add(!cf.describesServer(setupLetter), tpField.forSetup(setupLetter),
+		strconv.Itoa(max(1, correction.fittedServer.TensorParallel)))
 	add(!cf.describesServer(setupLetter), engineField.forSetup(setupLetter), correction.fittedServer.Backend)
 	return args
 }
 
-// readablePaths returns all that a command with uploads may read: the uploads, the user's catalogue, and the paths in a
-// launch line that the user has typed. It returns nil for a command without uploads.
+// readablePaths returns the paths to which a command with uploads is confined: the uploads, its output, the user's
+// catalogue, and the paths in a launch line that the user has typed. It returns nil for a command without uploads,
+// which is not confined.
 func (c command) readablePaths() (paths []string) {
 	if c.files == nil {
 		return nil
@@ -220,7 +219,7 @@ func (c command) readablePaths() (paths []string) {
 		paths = append(paths, path)
 		return readFileHead(path)
 	})
-	if err != nil { // the command will say so
+	if err != nil { // the command itself will report this error
 		return paths
 	}
 

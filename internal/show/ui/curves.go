@@ -23,11 +23,11 @@ var (
 	tpotMetric       = trialMetric{func(p study.Point) *float64 { return p.TPOTMs }, 1}
 )
 
-// colourIndex returns the setup's place among the colours of runs.
+// colourIndex returns the number of the setup's colour in the charts, counted from 1.
 func (r *setupResult) colourIndex() int { return slices.Index(allSetupLetters, r.letter) + 1 }
 
-// trialsByLoad returns the trials by rising load, and their knee, which may be empty. Of two trials at one load it
-// takes the later, which is the longer run.
+// trialsByLoad returns the trials of the normal or the slower servers by rising load, and their knee, which may be
+// empty but is never nil. Of two trials at one load it keeps the later, which is the longer run.
 func (r *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
 	points := lists.Filter(r.points, func(p study.Point) bool {
 		return p.Slower == slower && p.Load != nil
@@ -41,16 +41,15 @@ func (r *setupResult) trialsByLoad(slower bool) ([]study.Point, *study.Knee) {
 	if slower {
 		knee = cmp.Or(knee.Slower, &study.Knee{})
 	}
-	return slices.CompactFunc(points, func(a, b study.Point) bool {
-		return *a.Load == *b.Load
-	}), knee
+	return slices.CompactFunc(points, func(a, b study.Point) bool { return *a.Load == *b.Load }), knee
 }
 
 func (m trialMetric) isKnown(p study.Point) bool { return m.valueAt(p) != nil }
 
 func isAtLoad(p study.Point, load *float64) bool { return *p.Load == optional.Or(load, 0) }
 
-// marks returns the mark of a trial at the capacity or at the user's load, or none.
+// marks returns a mark for a trial at the capacity, or for one at the user's load and normal speed. Otherwise it
+// returns nil.
 func (r *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, userLoad float64) []page.Mark {
 	mark := page.Mark{Run: r.colourIndex(), At: xy, Hollow: p.Slower}
 	switch {
@@ -64,7 +63,8 @@ func (r *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, user
 	return []page.Mark{mark}
 }
 
-// curve returns a metric against the load. It passes through the trials that the setup's verdict and capacity rest on.
+// curve returns a metric against the load, smoothed to be monotonic. The smoothing pins the trials that determine the
+// setup's verdict and capacity.
 func (r *setupResult) curve(metric trialMetric, slower bool, userLoad float64) page.Series {
 	const pinnedWeight = 1e9
 	series := page.Series{Colour: r.colourIndex(), Run: r.colourIndex(), Uncertain: slower}
@@ -89,9 +89,9 @@ func (r *setupResult) curve(metric trialMetric, slower bool, userLoad float64) p
 	return series
 }
 
-// makeMonotonic makes a line monotonic in the direction of a sign. Trials at nearby loads have other requests, and so
-// differ by chance: neighbours in the wrong order get their weighted mean (isotonic regression by pooling adjacent
-// violators).
+// makeMonotonic makes line non-decreasing if sign is 1, and non-increasing if sign is -1. Trials at nearby loads have
+// different requests, and so differ by chance. Neighbours in the wrong order get their weighted mean (isotonic
+// regression by pooling adjacent violators).
 func makeMonotonic(line [][2]float64, weights []float64, sign float64) {
 	for end := range line {
 		start := end
@@ -107,14 +107,13 @@ func makeMonotonic(line [][2]float64, weights []float64, sign float64) {
 	}
 }
 
-// costCurve returns the price of output tokens against a user's speed, at the loads that meet the SLO. Its line joins
-// the Pareto-optimal trials, which no other beats in both speed and price.
+// costCurve returns the price of output tokens against the tokens/s per user, at the loads that meet the SLO. The line
+// joins the Pareto-optimal trials, which no other trial beats in both speed and price.
 func (r *setupResult) costCurve(userLoad float64) page.Series {
 	series := page.Series{Colour: r.colourIndex(), Run: r.colourIndex()}
 	points, knee := r.trialsByLoad(false)
 	for _, p := range points {
-		isWithinCapacity := *p.Load <= optional.Or(knee.Meets, 0) ||
-			(isAtLoad(p, &userLoad) && r.meetsSLO())
+		isWithinCapacity := *p.Load <= optional.Or(knee.Meets, 0) || (isAtLoad(p, &userLoad) && r.meetsSLO())
 		hasMetrics := p.PerUser != nil && optional.Or(p.USDPerMillion, 0) > 0
 		if isWithinCapacity && optional.Or(p.Meets, false) && hasMetrics {
 			xy := [2]float64{*p.PerUser, *p.USDPerMillion}

@@ -1,16 +1,18 @@
 // Package ui is the page of "reprise ui": one screen that says whether a model fits, how much load it
 // takes and what it costs.
 //
-// The form becomes command lines, the program runs itself with them, and their JSON becomes HTML. The
-// package simulates nothing and derives no metric, so the commands that the page shows give its numbers.
+// The server turns the form into command lines, runs reprise with them as child processes, and renders their JSON as
+// HTML. The package simulates nothing and derives no metric, so the commands that the page shows reproduce its numbers.
+// The form compares up to three deployments, called setups "a", "b" and "c". Each has a card with its fields and
+// results.
 //
-// A [Server] answers these requests. Each POST needs the token of the address in the header X-Token.
+// A [Server] answers these requests. Each POST must carry the token from [Server.Address] in the header X-Token.
 //
 //	GET  /            the form, with the values of the query
 //	POST /answer      the form's fields; a missing one has the value of the example
-//	POST /fleet       the same, for the search for the cheapest fleet
+//	POST /fleet       the form's fields, to search for the cheapest fleet
 //	POST /upload      a file, whose kind and id are returned
-//	POST /take        the form's fields; returns those that change with the uploads of the query
+//	POST /take        the form's fields; returns the fields changed by the uploads that the query names
 //	POST /keep/ID     a launch line, which is kept under the id
 //	POST /kept/ID     returns that line
 //	GET  /report/ID   the report of a folder

@@ -17,7 +17,7 @@ type fileDrop struct {
 	formValues
 	server      *Server
 	typedFields []string // the fields that the user has filled, even if with the value of the example
-	setupLetter string   // the setup that takes a server
+	setupLetter string   // the setup that receives the files which describe a server
 	filledSlots []string
 	remarks     []string
 }
@@ -39,7 +39,7 @@ func (s *Server) handleTake(w http.ResponseWriter, r *http.Request) {
 		drop.setupLetter = drop.freeSetup()
 	}
 
-	// A later kind completes or overrides what an earlier one has put into the fields.
+	// The order matters: a later kind of file completes or overrides the fields that an earlier kind has filled.
 	for _, kind := range []string{
 		logFile, benchmarkFile, logExcerpt, deploymentFile, engineLog, scriptFile, settingsFile, modelFile, fittedFile,
 	} {
@@ -65,8 +65,8 @@ func (d *fileDrop) isMissing(id string) bool {
 	return !ok
 }
 
-// freeSetup returns the setup that waits for a missing file, or else the first setup if it has no server, or else the
-// next card.
+// freeSetup chooses the setup for files that were not dropped on a card: a setup that is missing a file, or else the
+// first setup if it has neither a launch line nor files, or else [formValues.nextLetter].
 func (d *fileDrop) freeSetup() string {
 	inputs := func(setupLetter string) []string {
 		return slices.Concat(
@@ -91,15 +91,15 @@ func (d *fileDrop) hasExampleValue(f formField) bool {
 	return d.get(f) == f.example && !slices.Contains(d.typedFields, f.name)
 }
 
-// clearExamples empties the fields whose values are not the user's.
+// clearExamples empties each of the fields that still has its example value, unless the user typed that value.
 func (d *fileDrop) clearExamples(fields ...formField) {
 	for _, f := range lists.Filter(fields, d.hasExampleValue) {
 		d.set(f, "")
 	}
 }
 
-// addToSlot puts an upload into a slot. It reports whether the file is new, and neither a duplicate nor the replacement
-// of a missing file.
+// addToSlot puts an upload into a slot, unless the slot already has the same file. isNew is false for such a duplicate,
+// and for a file that replaces a missing one.
 func (d *fileDrop) addToSlot(slot uploadSlot, id string, file upload) (isNew bool) {
 	ids := d.uploadIDs(slot)
 	for _, other := range ids {
@@ -126,7 +126,7 @@ func (d *fileDrop) addToSlot(slot uploadSlot, id string, file upload) (isNew boo
 }
 
 func (d *fileDrop) applyUpload(id string, file upload) {
-	// An engine's log that counts requests can also be the missing log of the traffic.
+	// An engine log that counts requests can also replace a missing traffic log.
 	if file.hasRequests && slices.ContainsFunc(d.uploadIDs(logSlot), d.isMissing) {
 		d.addToSlot(logSlot, id, file)
 	}
@@ -159,7 +159,7 @@ func (d *fileDrop) applyUpload(id string, file upload) {
 	}
 }
 
-// defaultLoadKind returns the kind of load that a log can answer.
+// defaultLoadKind returns the way of counting load that suits an uploaded log.
 func (u upload) defaultLoadKind() string {
 	switch {
 	case u.numCalls > u.numTasks && u.numTasks < fewTasks:
@@ -170,7 +170,8 @@ func (u upload) defaultLoadKind() string {
 	return byScale
 }
 
-// clearExamplesFor empties the fields in which the example would override the server of a correction.
+// clearExamplesFor empties the fields whose example values would override the server that a correction describes. It
+// does nothing if the user has chosen a model other than the correction's.
 func (d *fileDrop) clearExamplesFor(correction upload) {
 	userChoseModel := !d.hasExampleValue(modelField) && d.get(modelField) != ""
 	if userChoseModel && !d.server.catalogue.isSameModel(d.get(modelField), correction.fittedModel) {
@@ -186,7 +187,8 @@ func (d *fileDrop) clearExamplesFor(correction upload) {
 	}
 }
 
-// clearSetup makes room for the first file of a server, unless the setup waits for it. The user's GPU and price stay.
+// clearSetup empties the setup's fields before it receives its first file of this drop, unless that file replaces one
+// that is missing from slot. A GPU and a price that the user has entered stay.
 func (d *fileDrop) clearSetup(slot uploadSlot) {
 	setupLetter := d.setupLetter
 	hasBegun := slices.Contains(d.filledSlots, serverSlot.forSetup(setupLetter).name) ||

@@ -31,14 +31,14 @@ const (
 // noFleetCode is the exit code of a search whose answer is that no fleet meets the SLO.
 const noFleetCode = 3
 
-// Runner runs the program with some arguments until it ends or ctx does.
+// Runner runs reprise with args, until the program exits or ctx is done.
 type Runner func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error
 
 // readablePathsKey is the key of [command.readablePaths] in the context of a Runner.
 type readablePathsKey struct{}
 
-// childRunner returns the Runner that starts the program at a path, without a shell. A killed child cannot
-// delete its temporary files, so they go to a folder under dir that is deleted for it.
+// childRunner returns a Runner that starts the program at path, without a shell. A killed child cannot delete its
+// temporary files, so each child gets a folder under dir, which the Runner deletes.
 func childRunner(path, dir string) Runner {
 	return func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		tempDir, err := os.MkdirTemp(dir, "child")
@@ -60,17 +60,17 @@ func childRunner(path, dir string) Runner {
 	}
 }
 
-// command is a call of the program.
+// command is an invocation of reprise.
 type command struct {
 	args       []string // as the page shows them
-	launchLine string   // a launch line, which may hold secrets and so goes to standard input
+	launchLine string   // may hold secrets, and so is passed on standard input
 	files      []upload // the uploads that it uses
 	outPath    string   // the file or folder that it writes, if any
 }
 
 func (c command) cacheKey() string { return fmt.Sprintf("%q %q", c.args, c.launchLine) }
 
-// withArgs returns the command with further arguments.
+// withArgs returns a copy of the command with args appended.
 func (c command) withArgs(args ...string) command {
 	c.args = slices.Concat(c.args, args)
 	return c
@@ -92,11 +92,11 @@ func (c command) restoreFileNames(text []byte) []byte {
 	return text
 }
 
-// commandError is the error of a command that gave no result, or of a form that gave no command.
+// commandError is the error of a command that gave no result, or of a form from which no command could be built.
 type commandError struct {
 	study.Failure
 	field string // the field at fault, if the page itself has rejected it
-	title string // of the headline, if the entry is not wrong
+	title string // replaces the headline "Check your entry"; set only for a missing input
 }
 
 func (e *commandError) Error() string { return e.Message }
@@ -113,7 +113,7 @@ func asCommandError(err error) *commandError {
 	return fieldError("", "%v", err)
 }
 
-// executor runs commands, a few at a time. The same command gives the same bytes, so it caches their output.
+// executor runs commands, a few at a time. Commands are deterministic, so [executor.runJSON] caches their output.
 type executor struct {
 	run         Runner
 	childSlots  chan struct{}
@@ -130,8 +130,8 @@ func newExecutor(run Runner) *executor {
 	}
 }
 
-// runJSON decodes the JSON output of a command into v. Unless the output is cached, onEvent gets the command's events.
-// It may be nil.
+// runJSON runs a command and decodes its JSON output into v. onEvent, which may be nil, receives the progress events.
+// If the output is cached, the command does not run and there are no events.
 func (e *executor) runJSON(ctx context.Context, cmd command, v any, onEvent func(study.Event)) error {
 	cmd = cmd.withArgs("--json")
 	if onEvent != nil {
@@ -151,7 +151,7 @@ func (e *executor) runJSON(ctx context.Context, cmd command, v any, onEvent func
 	return json.Unmarshal(text, v)
 }
 
-// runCommand runs a command and returns its standard output.
+// runCommand waits for a free slot, runs a command without using the cache, and returns its standard output.
 func (e *executor) runCommand(ctx context.Context, cmd command, onEvent func(study.Event)) ([]byte, error) {
 	select {
 	case e.childSlots <- struct{}{}:
@@ -167,13 +167,8 @@ func (e *executor) runCommand(ctx context.Context, cmd command, onEvent func(stu
 
 	var stdout bytes.Buffer
 	stderr := stderrSplitter{command: cmd, onEvent: onEvent}
-	err := e.run(
-		context.WithValue(ctx, readablePathsKey{}, cmd.readablePaths()),
-		cmd.args,
-		strings.NewReader(cmd.launchLine),
-		&stdout,
-		&stderr,
-	)
+	err := e.run(context.WithValue(ctx, readablePathsKey{}, cmd.readablePaths()),
+		cmd.args, strings.NewReader(cmd.launchLine), &stdout, &stderr)
 	text := cmd.restoreFileNames(stdout.Bytes())
 
 	// A search that finds no fleet has a nonzero exit code, but its JSON is still a result.

@@ -10,23 +10,23 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// formField is a control of the form, and the only way in which a value reaches a command line.
+// formField is a control of the form, with the flag or configuration key that passes its value to a command.
 type formField struct {
 	name            string
 	label, unit     string
 	help            string
 	example         string // the value with which the page opens
-	required        bool   // it cannot be empty; other fields then leave the choice to the program
+	required        bool   // must not be empty; an empty optional field leaves the choice to the program
 	options         []menuOption
 	allowsAnyNumber bool           // a value need not be one of the options
-	pattern         *regexp.Regexp // of a typed value; nil for a number
+	pattern         *regexp.Regexp // what a typed value must match; nil for a number
 
 	configKey    string // the key that it sets, if any
-	flag         string // the flag that gives it; "" for --set
+	flag         string // without its dashes; "" to pass the value with --set
 	flagSuffix   string // follows the flag's value
-	inGiB        bool   // the key takes bytes
-	altConfigKey string // a second key that it stands for
-	columnRole   string // what the chosen column of a log holds
+	inGiB        bool   // the field is in GiB, but the key takes bytes
+	altConfigKey string // a second key for the same setting
+	columnRole   string // for a field that chooses a log's column: "time", "input" or "output"
 	binaryK      bool   // K means 1,024, as in vLLM's flags
 }
 
@@ -50,7 +50,7 @@ var modelField = formField{
 	flag:      "model",
 }
 
-// The fields of assumed traffic, for which a log stands in.
+// The fields of synthetic traffic, which apply if there is no log.
 var (
 	inputField = formField{
 		name:      "input",
@@ -199,7 +199,7 @@ var logFields = append(slices.Clip(columnFields), matchField)
 
 const timeColumn = "time"
 
-// columnFields name the columns of a log that its reader does not know.
+// columnFields let the user choose a log's columns when the reader does not recognize their names.
 var columnFields = []formField{
 	columnField(timeColumn, "Column of the arrival time"),
 	columnField("input", "Column of the prompt tokens"),
@@ -217,7 +217,7 @@ func columnField(column, label string) formField {
 	}
 }
 
-// The kinds of load. All but a batch are flags, which the curves vary.
+// The kinds of load. Each except byBatch is also the name of the flag that the sweep varies.
 const (
 	byRate        = "rate"
 	byConcurrency = "concurrency"
@@ -405,17 +405,18 @@ var (
 		memoryField, weightsField, cacheDtypeField, contextField,
 	}
 	moreFields = []formField{dpField, epField, ppField, seqsField, tokenBudgetField, cacheSizeField, ropeField}
-	// layoutFields are those that the smallest layout fills.
+	// layoutFields are the fields for which [setupResult.autoLayout] supplies values.
 	layoutFields = []formField{tpField, ppField, epField}
 	setupFields  = slices.Concat([]formField{gpuField}, mainFields, moreFields, []formField{routerField, workloadField})
 
-	// launchLineField never comes from a URL: it may hold keys, and it names folders that the program reads.
+	// launchLineField never comes from a URL: it may hold API keys, and it names folders that the program reads.
 	launchLineField = formField{name: "line", label: "Launch line", flag: "server-command"}
-	// useFormModelField says that the launch line serves the model of modelField, as one with a local path may.
+	// useFormModelField makes a setup serve the model in modelField in place of the one that its launch line or files
+	// name, which may be a local path.
 	useFormModelField = formField{name: "rename", label: "It serves the model named under “Model”"}
-	// skipFitField keeps the fitted model away from a setup.
+	// skipFitField makes a setup ignore the fitted model.
 	skipFitField = formField{name: "unfitted", label: "Predict without the measured speed"}
-	// lineIDField stands for the launch line in the address.
+	// lineIDField holds the id under which the server stores the launch line. The page's URL has only this id.
 	lineIDField = formField{name: "lineid"}
 
 	sourceFields = []formField{
@@ -425,7 +426,7 @@ var (
 
 var allSetupLetters = []string{"a", "b", "c"}
 
-// forSetup returns a field of the setup with a letter.
+// forSetup returns a copy of the field whose name begins with a setup's letter.
 func (f formField) forSetup(letter string) formField {
 	f.name = letter + "." + f.name
 	return f
@@ -442,7 +443,7 @@ func (f formField) formatArg(value string) string {
 	return "--" + f.flag + "=" + human.Join("=", f.columnRole, value) + f.flagSuffix
 }
 
-// displayValue returns the value of a key in the unit of its field.
+// displayValue converts a configuration value to the unit or spelling that the field uses.
 func (f formField) displayValue(value string) string {
 	switch {
 	case f.configKey == cacheDtypeField.configKey:
@@ -461,7 +462,8 @@ func (f formField) setsKey(key string) bool {
 	return key != "" && (f.configKey == key || f.altConfigKey == key)
 }
 
-// hasFlag reports whether a flag, with its dashes, gives this field alone.
+// hasFlag reports whether flag, written with its dashes, is the field's flag. It is false for the column fields, which
+// share one flag.
 func (f formField) hasFlag(flag string) bool {
 	return f.flag != "" && flag == "--"+f.flag && f.columnRole == ""
 }
@@ -471,7 +473,7 @@ func (f formField) isEngineFlag() bool { return f.flag == tpField.flag || f.flag
 
 func (f formField) quotedLabel() string { return "“" + f.label + "”" }
 
-// isCatalogueName reports whether the field takes a name of the catalogue.
+// isCatalogueName reports whether the field takes the name of a model or a GPU.
 func (f formField) isCatalogueName() bool {
 	return f.configKey == modelField.configKey || f.configKey == gpuField.configKey
 }

@@ -27,22 +27,26 @@ const (
 	minLineBytes        = 1 << 10
 )
 
-// upload is a file of the user. Its path has nothing of its name, not even the ending: the program
-// knows formats by their content, but takes a name that ends in .yaml for a configuration.
+// upload is a file from the user. Its temporary path keeps no part of its name, not even the extension: the program
+// detects formats by content, but treats any name that ends in .yaml as a configuration.
 type upload struct {
 	kind, name, path string
 	checksum         [sha256.Size]byte
 
-	numTasks, numCalls     int               // of a log
-	lacksTimes             bool              // a log has no known times
-	columns, missingRoles  []string          // a log's columns if some are not recognized, and the roles for which none was found
-	isPrometheus           bool              // a log is an answer of Prometheus
-	hasRequests            bool              // an engine's log can be the traffic
-	fittedModel, fittedGPU string            // of a correction
-	fittedServer           timing.Deployment // likewise
-	hasConfigWarning       bool              // its fit has warned that the description of that server may be wrong
-	missesTTFT             bool              // its fit has not reproduced what was measured
-	fitCommand             *command          // the command that wrote it; nil if the user has uploaded it
+	numTasks, numCalls int  // of a log
+	lacksTimes         bool // the log lacks arrival times
+
+	// If some of a log's columns are not recognized, columns has the names of its columns, and missingRoles has the
+	// roles, such as "time", for which no column was found.
+	columns, missingRoles []string
+
+	isPrometheus           bool              // the log is the response to a Prometheus query
+	hasRequests            bool              // the engine log counts requests, so it can supply the traffic
+	fittedModel, fittedGPU string            // what a correction was measured with
+	fittedServer           timing.Deployment // the server that a correction was measured on
+	hasConfigWarning       bool              // the fit warned that its server may be described wrongly
+	missesTTFT             bool              // the fit did not reproduce the measured TTFT
+	fitCommand             *command          // the command that wrote the fit; nil if the user uploaded it
 	script                 string
 	settings               study.Object
 }
@@ -81,13 +85,13 @@ func (s *Server) handleUpload(w http.ResponseWriter, r *http.Request) {
 
 	s.uploads.put(id, file, max(len(text), minUploadBytes))
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"kind": file.kind, "id": id}) // it fails only if the browser has left
+	_ = json.NewEncoder(w).Encode(map[string]string{"kind": file.kind, "id": id}) // fails only if the browser has left
 }
 
-// linkedRun is a folder that the command line has named.
+// linkedRun is a folder from [Options.Runs], whose report the page links to.
 type linkedRun struct{ id, name, path string }
 
-// addRun adds a folder to those that the page links. It returns an error if the folder has no report.
+// addRun adds a folder to linkedRuns. It returns an error if "reprise report" fails on the folder.
 func (s *Server) addRun(ctx context.Context, name string) error {
 	path, err := filepath.Abs(name) // so that it cannot be a flag
 	if err == nil {
@@ -97,7 +101,7 @@ func (s *Server) addRun(ctx context.Context, name string) error {
 	return err
 }
 
-// handleReport sends the report of a named folder or of a search.
+// handleReport sends the HTML report of a linked run or of a fleet search.
 func (s *Server) handleReport(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	folder, known := s.searchDirs.get(id)

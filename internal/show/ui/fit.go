@@ -17,14 +17,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
-const fittedName = "fitted.json" // in the commands that are shown
+const fittedName = "fitted.json" // the fit's file name in the commands that the page shows
 
-// usesFit reports whether there is a fitted model, and a setup takes it.
+// usesFit reports whether there is a fitted model, and the setup has not opted out of it.
 func (cf *checkedForm) usesFit(setupLetter string) bool {
 	return cf.filesBySlot[fittedFile] != nil && cf.get(skipFitField.forSetup(setupLetter)) == ""
 }
 
-// withFit adds the fitted model. A setup that does without it still serves the model that it names.
+// withFit adds the fitted model if the setup uses it. A setup that opts out and names no LLM of its own still serves
+// the LLM that the fit was measured with.
 func (cf *checkedForm) withFit(cmd command, setupLetter string) command {
 	lacksModel := cf.usesFormModel(setupLetter) && cf.modelName == "" && cf.filesBySlot[modelFile] == nil
 	if cf.usesFit(setupLetter) {
@@ -35,8 +36,8 @@ func (cf *checkedForm) withFit(cmd command, setupLetter string) command {
 	return cmd
 }
 
-// fitScope returns the fields that say which setups take a new fit. A fit with a warning about its server's description
-// may reflect a fault of one machine, so it is not carried to other GPUs.
+// fitScope returns the value of skipFitField for each setup, given a new fit. A fit with a warning about its server's
+// description may reflect a fault of one machine, so setups with another GPU type skip it.
 func (v formValues) fitScope(fitted upload) formValues {
 	scope := formValues{}
 	for _, setupLetter := range v.setupLetters() {
@@ -50,7 +51,7 @@ func (v formValues) fitScope(fitted upload) formValues {
 	return scope
 }
 
-// offerFit fits the first setup to benchmarks, and returns the panel that gives the cards that correction.
+// offerFit fits the first setup to benchmarks, and returns a panel whose button applies the resulting correction.
 func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []upload, loads []measuredLoad) g.Node {
 	const title = "The predictions below do not use your measurement yet"
 	setupLetter := allSetupLetters[0]
@@ -83,8 +84,9 @@ func (s *Server) offerFit(ctx context.Context, form *checkedForm, benchmarks []u
 	)
 }
 
-// completeTraffic adds to changes what a benchmark knows of the fields that the user has left open, and returns their
-// labels. Only a benchmark with the user's mean lengths, within a tenth, says something of the user's traffic.
+// completeTraffic adds to changes a benchmark's values for the traffic fields that the user has left empty, and returns
+// the labels of those fields. It uses the first load whose mean lengths are within 10 % of the user's, because a load
+// with other lengths says nothing about the user's traffic.
 func (cf *checkedForm) completeTraffic(changes formValues, loads []measuredLoad) (labels []string) {
 	for _, load := range loads {
 		measured := load.trafficValues(cf.loadKind())

@@ -21,9 +21,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// banner is a panel above the setups: an answer, what can be done with it, and its command.
+// banner renders a panel above the setups, with a result, its buttons, and the commands that produced it.
 func banner(title string, content, actions g.Node, commands ...command) g.Node {
-	return h.Section(h.Class("panel banner"), h.Div(h.H2(g.Text(title)), content),
+	return h.Section(h.Class("panel banner"),
+		h.Div(h.H2(g.Text(title)), content),
 		h.Div(h.Class("actions"), actions),
 		g.If(commands != nil, h.Details(
 			h.Summary(g.Text("Command line")),
@@ -33,7 +34,7 @@ func banner(title string, content, actions g.Node, commands ...command) g.Node {
 
 func paragraph(text string) g.Node { return g.If(text != "", h.P(g.Text(text))) }
 
-// streamFleetSearch searches for the cheapest fleet, and counts the trials as they end.
+// streamFleetSearch searches for the cheapest fleet, and sends the progress and then the result.
 func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send func(domUpdates)) {
 	send(domUpdates{
 		"fleet": banner("Searching for the cheapest fleet…",
@@ -54,7 +55,7 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 		return
 	}
 
-	// The searches run one after another, so that the best fleet so far can rule out those that cannot beat it.
+	// The searches run one after another, so that a search can be skipped if it cannot beat the best fleet so far.
 	outcome := searchOutcome{checkedForm: form, cards: cards}
 	for _, search := range form.planSearches(cards) {
 		bestSize, bestCost := "", math.Inf(1)
@@ -80,12 +81,13 @@ func (s *Server) streamFleetSearch(ctx context.Context, form *checkedForm, send 
 	send(domUpdates{"fleet": s.renderCheapest(&outcome)})
 }
 
-// missingSearchField returns an empty field without which no fleet is the cheapest, and the reason.
+// missingSearchField returns an empty field that the search needs, and the reason. why is "" if no field is missing.
 func (cf *checkedForm) missingSearchField(cards []*setupResult) (f formField, why string) {
-	hasSettings := func(setupLetter string) bool { return cf.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil } // which may bound the whole time
-	if !cf.isBatch() &&
-		cf.get(ttftField) == "" &&
-		!slices.ContainsFunc(cf.setupLetters(), hasSettings) {
+	// A settings file may limit the end-to-end time, which makes a TTFT limit unnecessary.
+	hasSettings := func(setupLetter string) bool {
+		return cf.filesBySlot[settingsSlot.forSetup(setupLetter).name] != nil
+	}
+	if !cf.isBatch() && cf.get(ttftField) == "" && !slices.ContainsFunc(cf.setupLetters(), hasSettings) {
 		return ttftField,
 			"Without a time for the first token, a fleet meets the SLO while its requests wait for minutes."
 	}
@@ -109,8 +111,8 @@ func (cf *checkedForm) missingSearchField(cards []*setupResult) (f formField, wh
 		}
 		isCompared := len(prices) > 1 || prices[setup.gpu(cf)] != ""
 		if isCompared && cf.get(priceField.forSetup(setup.letter)) == "" {
-			return priceField.forSetup(setup.letter), "Setup " +
-				strings.ToUpper(setup.letter) + " has no price to compare."
+			return priceField.forSetup(setup.letter),
+				"Setup " + strings.ToUpper(setup.letter) + " has no price to compare."
 		}
 	}
 	return f, ""
@@ -122,7 +124,7 @@ type searchOutcome struct {
 	cards         []*setupResult
 	searches      []*fleetSearch
 	winners       []*searchWinner
-	skippedSetups []string // the setups of the searches that cannot win
+	skippedSetups []string // upper-case letters of the setups with a search that could not win
 }
 
 // best returns the cheapest winner or card that meets the SLO, or nil.
@@ -198,7 +200,8 @@ func slowerFleetChanges(r *study.Recommendation) string {
 	return ", but with " + page.ListOf(changes) + ": " + r.Sensitivity.Slower.System
 }
 
-// renderCheapest shows the cheapest fleet that a card accepts, be it a search's winner or one of the user's setups.
+// renderCheapest shows the cheapest fleet that meets the SLO when simulated as a setup. That fleet is either a search's
+// winner or one of the user's setups.
 func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	var commands []command
 	if outcome.rebuiltTraffic != nil {
@@ -239,8 +242,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	})
 	if sameCardIndex >= 0 {
 		content = g.Group{paragraph("That is setup " + strings.ToUpper(outcome.cards[sameCardIndex].letter) + ".")}
-	} else if bestCard, _ := bestSetup(outcome.cards); bestCard != nil &&
-		bestCard.meetsSLO() &&
+	} else if bestCard, _ := bestSetup(outcome.cards); bestCard != nil && bestCard.meetsSLO() &&
 		cmp.Or(bestCard.cost()) == cmp.Or(best.cost()) {
 		content = g.Group{
 			paragraph("Setup " + strings.ToUpper(bestCard.letter) + " costs the same, with other settings."),
@@ -306,7 +308,8 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 	return nodes
 }
 
-// description describes a winner. Its capacity is that of its card.
+// description returns the winner's fleet, its capacity, and the GPUs needed under less favourable assumptions. The
+// capacity comes from the confirming simulation, not from the search.
 func (w *searchWinner) description() string {
 	rec := &w.search.recommendation
 	detail := rec.Best.System + "."
@@ -328,7 +331,7 @@ func (w *searchWinner) description() string {
 	return detail
 }
 
-// renderSavings offers the fleets that cost less than the answer, on a condition.
+// renderSavings offers the fleets that would cost less than answerCost with another router, or if some condition holds.
 func (s *Server) renderSavings(outcome *searchOutcome, answerCost float64) (nodes g.Group) {
 	for _, search := range outcome.searches {
 		nodes = append(nodes, s.renderOtherRouter(outcome, search, answerCost))
@@ -344,17 +347,15 @@ func (s *Server) renderSavings(outcome *searchOutcome, answerCost float64) (node
 				conditions = page.AppendNew(conditions, tunable.LeverNamed(name).Condition)
 			}
 			text := "With " + page.ListOf(titles) + ": " + fleetSizeText(f) + ", if " + page.ListOf(conditions) + ". "
-			nodes = append(nodes, h.P(
-				h.Class("saving"),
-				g.Text(text),
-				outcome.useFleetButton("Try it", s.cardValues(search, f)),
-			))
+			nodes = append(nodes, h.P(h.Class("saving"), g.Text(text),
+				outcome.useFleetButton("Try it", s.cardValues(search, f))))
 		}
 	}
 	return nodes
 }
 
-// renderOtherRouter offers the cheapest fleet that a search has passed over for its router, if that beats the answer.
+// renderOtherRouter offers the search's cheapest alternative with another router, if it meets the SLO and costs less
+// than both answerCost and the search's best fleet.
 func (s *Server) renderOtherRouter(outcome *searchOutcome, search *fleetSearch, answerCost float64) (offer g.Node) {
 	if !search.hasWinner() {
 		return nil
@@ -367,11 +368,8 @@ func (s *Server) renderOtherRouter(outcome *searchOutcome, search *fleetSearch, 
 	for _, other := range search.recommendation.Alternatives {
 		if f := other.Fleet; other.Axis == routerField.configKey && f != nil && f.Meets && cost(f) < minCost {
 			minCost = cost(f)
-			offer = h.P(
-				h.Class("saving"),
-				g.Textf("With the router %s: %s. ", other.Value, fleetSizeText(f)),
-				outcome.useFleetButton("Try it", s.cardValues(search, f)),
-			)
+			offer = h.P(h.Class("saving"), g.Textf("With the router %s: %s. ", other.Value, fleetSizeText(f)),
+				outcome.useFleetButton("Try it", s.cardValues(search, f)))
 		}
 	}
 	return offer

@@ -17,8 +17,8 @@ type formRenderer struct {
 	catalogue *catalogue
 }
 
-// renderPage returns the form, and empty places for the results. Anyone on this machine can fetch it, so it
-// holds neither the token nor an id.
+// renderPage returns the form, and empty elements for the results. Anyone on this machine can fetch the page, so it
+// holds neither the token nor the id of an upload or a report.
 func (s *Server) renderPage(v formValues) g.Node {
 	renderer := formRenderer{v, &s.catalogue}
 	style := func(name string) g.Node {
@@ -56,15 +56,15 @@ func (s *Server) renderPage(v formValues) g.Node {
 
 func (r formRenderer) modelSection() g.Node {
 	return section("Model",
-		h.Input(h.Name(modelField.name),
-			h.Aria("label", modelField.label), h.List("models"),
+		h.Input(
+			h.Name(modelField.name),
+			h.Aria("label", modelField.label),
+			h.List("models"),
 			h.Data("example", modelField.example),
 			h.Value(r.get(modelField)),
 			h.Placeholder("a name or a Hugging Face id")),
 		h.DataList(h.ID("models"),
-			g.Map(r.catalogue.modelNames(), func(name string) g.Node {
-				return h.Option(h.Value(name))
-			})),
+			g.Map(r.catalogue.modelNames(), func(name string) g.Node { return h.Option(h.Value(name)) })),
 		h.Div(h.ID("about"), h.Class("hint")),
 		modelSlot.render(), fittedSlot.render())
 }
@@ -83,11 +83,8 @@ func (r formRenderer) trafficSection() g.Node {
 		),
 		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint(
 			"Concurrent requests are a steady load, not a burst: they start one after another, and each follows as soon as another has ended.")),
-		h.Div(
-			h.Data("when", "log-users"),
-			h.Hidden(""),
-			hint("Each user or agent repeats the tasks of the log, with their pauses."),
-		),
+		h.Div(h.Data("when", "log-users"), h.Hidden(""),
+			hint("Each user or agent repeats the tasks of the log, with their pauses.")),
 		h.Details(
 			r.visibilityAttrs(imageFields[0]),
 			h.Summary(g.Text("Images and random tokens")),
@@ -110,20 +107,19 @@ func (r formRenderer) trafficSection() g.Node {
 }
 
 func (r formRenderer) sloSection() g.Node {
-	return section("Speed target (SLO)", r.fieldGrid([]formField{ttftField, tpotField, deadlineField}, ""),
+	return section("Speed target (SLO)",
+		r.fieldGrid([]formField{ttftField, tpotField, deadlineField}, ""),
 		r.control(attainField, ""),
 		h.Div(r.visibilityAttrs(tpotField), hint("For example, 50 ms per token are 20 tokens a second.")))
 }
 
-// visibilityAttrs tells the script to which kinds of load a field applies, each without or with a log.
+// visibilityAttrs returns the attributes that tell the browser's script when to show a field: for which kinds of load,
+// each with or without a log.
 func (r formRenderer) visibilityAttrs(field formField) g.Node {
 	var kinds []string
 	for _, loadKind := range loadKindField.options {
 		for _, log := range []string{"", "log"} {
-			if containsField(formValues{
-				loadKindField.name: {loadKind.value},
-				logSlot.name:       {log},
-			}.trafficFields(), field) {
+			if containsField(formValues{loadKindField.name: {loadKind.value}, logSlot.name: {log}}.trafficFields(), field) {
 				kinds = append(kinds, human.Join("-", log, loadKind.value))
 			}
 		}
@@ -140,10 +136,7 @@ func (r formRenderer) setupCard(setupLetter string) g.Node {
 		g.If(!slices.Contains(r.setupLetters(), setupLetter), h.Disabled()),
 		h.Div(h.Class("controls"),
 			h.Div(h.Class("top"), setupChip(setupLetter), r.gpuPicker(setupLetter),
-				g.If(
-					setupLetter != allSetupLetters[0],
-					button("×", h.Class("remove"), h.Aria("label", "Remove "+name)),
-				)),
+				g.If(setupLetter != allSetupLetters[0], button("×", h.Class("remove"), h.Aria("label", "Remove "+name)))),
 			serverSlot.forSetup(setupLetter).render(), settingsSlot.forSetup(setupLetter).render(),
 			h.Input(h.Type("hidden"), h.Name(lineIDField.forSetup(setupLetter).name)),
 			r.fieldGrid(slices.Insert(slices.Clone(mainFields), 2, routerField), setupLetter),
@@ -175,7 +168,7 @@ func (r formRenderer) setupCard(setupLetter string) g.Node {
 		h.Div(h.ID("result-"+setupLetter), h.Class("result")))
 }
 
-// gpuPicker renders a field for any name of a GPU, and beside it the list of all.
+// gpuPicker renders a text field for a GPU's name, beside a menu of all GPUs that fills the field.
 func (r formRenderer) gpuPicker(setupLetter string) g.Node {
 	field := gpuField.forSetup(setupLetter)
 	return g.Group{
@@ -230,17 +223,15 @@ func (r formRenderer) control(field formField, setupLetter string) g.Node {
 		input = h.Select(attrs, renderOptions(options, value))
 	}
 
-	return h.Label(g.If(isTrafficField, r.visibilityAttrs(field)),
-		g.If(field.help != "", h.Title(field.help)), h.Span(g.Text(field.label)),
-		h.Div(
-			h.Class("unit"),
-			input,
-			g.If(field.unit != "", h.I(g.Text(field.unit))),
-		))
+	return h.Label(
+		g.If(isTrafficField, r.visibilityAttrs(field)),
+		g.If(field.help != "", h.Title(field.help)),
+		h.Span(g.Text(field.label)),
+		h.Div(h.Class("unit"), input, g.If(field.unit != "", h.I(g.Text(field.unit)))))
 }
 
-// renderOptions renders a menu's options in their groups. An unknown value stays, so that it is rejected and not
-// replaced.
+// renderOptions renders a menu's options in their groups, and selects value. An unknown value is added as an option, so
+// that validation rejects it and the browser does not silently replace it.
 func renderOptions(options []menuOption, value string) (nodes g.Group) {
 	if !slices.ContainsFunc(options, func(o menuOption) bool { return o.value == value }) {
 		options = slices.Concat(options, plainOptions(value))
@@ -252,11 +243,7 @@ func renderOptions(options []menuOption, value string) (nodes g.Group) {
 		if itemsByGroup[o.group] == nil {
 			groups = append(groups, o.group)
 		}
-		item := h.Option(
-			h.Value(o.value),
-			g.If(o.value == value, h.Selected()),
-			g.Text(cmp.Or(o.text, "default")),
-		)
+		item := h.Option(h.Value(o.value), g.If(o.value == value, h.Selected()), g.Text(cmp.Or(o.text, "default")))
 		itemsByGroup[o.group] = append(itemsByGroup[o.group], item)
 	}
 
@@ -270,7 +257,7 @@ func renderOptions(options []menuOption, value string) (nodes g.Group) {
 	return nodes
 }
 
-// render returns the hidden input for the slot's ids, which the script takes from the address, and a place for the
+// render returns the hidden input for the slot's ids, which the script takes from the URL, and a place for the
 // names of its files.
 func (s uploadSlot) render() g.Node {
 	return g.Group{
@@ -281,7 +268,5 @@ func (s uploadSlot) render() g.Node {
 
 func (s *Server) runLinks() g.Node {
 	return g.If(s.linkedRuns != nil,
-		section("Runs", g.Map(s.linkedRuns, func(r linkedRun) g.Node {
-			return reportLink(r.id, r.name)
-		})))
+		section("Runs", g.Map(s.linkedRuns, func(r linkedRun) g.Node { return reportLink(r.id, r.name) })))
 }

@@ -16,7 +16,7 @@ import (
 // formValues holds the values of a form or of a URL's query.
 type formValues url.Values
 
-// get returns the value of a field, or that of the example if the field is missing.
+// get returns the value of a field, or its example value if the form lacks the field.
 func (v formValues) get(f formField) string {
 	if values := v[f.name]; values != nil {
 		return strings.TrimSpace(values[0])
@@ -85,7 +85,7 @@ func (v formValues) requestFields() []formField {
 	}
 
 	fields := []formField{inputField, outputField, spreadField, prefixField, contentField}
-	if !v.isBatch() { // which has no conversations
+	if !v.isBatch() { // a batch has no conversations
 		fields = append(fields, cachedField)
 	}
 	if v.loadKind() == byUsers {
@@ -94,7 +94,7 @@ func (v formValues) requestFields() []formField {
 	return append(fields, imageFields...)
 }
 
-// trafficFields returns the fields outside the setups that apply. The browser hides the others.
+// trafficFields returns the load, request and SLO fields that currently apply. The browser hides the others.
 func (v formValues) trafficFields() []formField {
 	fields := append([]formField{loadKindField, v.loadField()}, v.requestFields()...)
 	if v.isBatch() {
@@ -106,7 +106,7 @@ func (v formValues) trafficFields() []formField {
 	return append(fields, ttftField, tpotField, attainField)
 }
 
-// fieldsOf returns the fields that bear on a setup.
+// fieldsOf returns the fields that affect a setup: the traffic fields, the model, and the setup's own fields.
 func (v formValues) fieldsOf(setupLetter string) []formField {
 	fields := append(v.trafficFields(), modelField)
 	for _, f := range setupFields {
@@ -115,7 +115,6 @@ func (v formValues) fieldsOf(setupLetter string) []formField {
 	return fields
 }
 
-// fieldForKey returns the field that sets a key for a setup.
 func (v formValues) fieldForKey(setupLetter, key string) (f formField, ok bool) {
 	for _, f := range v.fieldsOf(setupLetter) {
 		if f.setsKey(key) {
@@ -125,18 +124,19 @@ func (v formValues) fieldForKey(setupLetter, key string) (f formField, ok bool) 
 	return f, false
 }
 
-// checkedForm is a form whose values have the right shape. It builds command lines, and the program validates them.
+// checkedForm is a form whose values are well-formed and whose uploads have been found. Its methods build the command
+// lines, and leave further validation to the program.
 type checkedForm struct {
 	formValues
-	modelName      string // as the catalogue names it; "" if other inputs name all models
+	modelName      string // the catalogue's name; "" if files or launch lines supply all models
 	filesBySlot    map[string][]upload
-	engineBySetup  map[string]string // it decides the key of the token budget
-	rebuiltTraffic *rebuiltTraffic   // nil unless the logs hold only what servers have counted
+	engineBySetup  map[string]string // decides which key the token budget sets
+	rebuiltTraffic *rebuiltTraffic   // nil unless the traffic comes from servers' counters
 
-	benchmarkDiffers bool // a benchmark lies outside the range of the first setup
+	benchmarkDiffers bool // a benchmark lies outside the range expected of the first setup
 }
 
-// validateForm checks a form. Models and GPUs must be names of the catalogue, because their flags also take paths.
+// validateForm requires models and GPUs to be names from the catalogue, because their flags also accept paths.
 func (s *Server) validateForm(ctx context.Context, v formValues) (*checkedForm, *commandError) {
 	form := &checkedForm{
 		formValues:    maps.Clone(v),
@@ -167,13 +167,14 @@ func (s *Server) validateForm(ctx context.Context, v formValues) (*checkedForm, 
 	return form, nil
 }
 
-// hasCorrection reports whether a fitted model describes its server.
+// hasCorrection reports whether the form has a correction: a fit that names the model and the server it was measured
+// on.
 func (cf *checkedForm) hasCorrection() bool {
 	return slices.ContainsFunc(cf.filesBySlot[fittedFile], func(file upload) bool { return file.fittedModel != "" })
 }
 
-// leavesLayoutOpen reports whether nothing says on how many GPUs a setup runs. A server that was measured, or whose KV
-// cache size is given, has a layout of its own.
+// leavesLayoutOpen reports whether no input determines how many GPUs a replica of the setup has, so that the page may
+// choose. A measurement or a KV cache size belongs to one layout, and so determines it too.
 func (cf *checkedForm) leavesLayoutOpen(setupLetter string) bool {
 	isExplicit := cf.get(tpField.forSetup(setupLetter)) != "" ||
 		cf.describesServer(setupLetter) ||
@@ -183,7 +184,7 @@ func (cf *checkedForm) leavesLayoutOpen(setupLetter string) bool {
 	return !isExplicit && !isMeasured && !isTiedToLayout
 }
 
-// validateFields checks each field, and replaces its value by the plain form.
+// validateFields checks and normalizes the value of each field, and rejects unknown fields.
 func (s *Server) validateFields(form *checkedForm) *commandError {
 	// Each known field is deleted from this copy, so that only unknown ones remain.
 	unknownFields := maps.Clone(form.formValues)
@@ -243,13 +244,13 @@ func (cf *checkedForm) columnOptions() []menuOption {
 	return options
 }
 
-// validateField returns the plain form of a value, and rejects one that is not of the field's kind.
+// validateField returns the normalized value, or an error if the field cannot have that value.
 func (s *Server) validateField(field formField, value string) (string, *commandError) {
 	options := s.catalogue.optionsFor(field)
 	switch {
 	case value == "" && field.required:
 		return "", fieldError(field.name, "“%s” needs a value.", field.label)
-	case value == "", field.configKey == modelField.configKey: // a model that no setup serves may be unknown
+	case value == "", field.configKey == modelField.configKey: // resolveModel checks the model, if a setup serves it
 	case field.configKey == gpuField.configKey:
 		if gpuNamed(value) == "" {
 			return "", fieldError(field.name, "The catalogue has no GPU %q. Choose one from the list.", value)
@@ -305,7 +306,8 @@ func (cf *checkedForm) checkTraffic() *commandError {
 	return nil
 }
 
-// checkLoadAndSLO checks the fields that become only a part of a flag's value, which the program's error would quote whole.
+// checkLoadAndSLO checks the fields that become only a part of a flag's value. The program would reject them too, but
+// its error would quote the whole value.
 func (cf *checkedForm) checkLoadAndSLO() *commandError {
 	load := cf.loadField()
 	for _, f := range []formField{load, ttftField, tpotField, deadlineField} {
@@ -322,7 +324,7 @@ func (cf *checkedForm) checkLoadAndSLO() *commandError {
 	return nil
 }
 
-// systemPromptPercent returns the system prompt in per cent of the prompt.
+// systemPromptPercent returns the length of the system prompt as a percentage of the prompt's length.
 func (v formValues) systemPromptPercent() float64 {
 	return 100 * toNumber(v.get(prefixField)) / max(1, toNumber(v.get(inputField)))
 }
@@ -344,8 +346,9 @@ func (s *Server) resolveModel(form *checkedForm) *commandError {
 	return nil
 }
 
-// resolveEngine lets a version choose its engine. The key of a token budget depends on the engine, so if only another
-// input names that, a run of one request tells it.
+// resolveEngine records the engine of a setup, taken from its engine field or else its version field. The token
+// budget's key depends on the engine. So if a budget is set and only a launch line or a file can name the engine,
+// resolveEngine simulates one request to find out.
 func (s *Server) resolveEngine(ctx context.Context, form *checkedForm, setupLetter string) {
 	versionEngine, _, _ := strings.Cut(form.get(versionField.forSetup(setupLetter)), "-")
 	form.engineBySetup[setupLetter] = cmp.Or(form.get(engineField.forSetup(setupLetter)), versionEngine)
@@ -363,7 +366,9 @@ func (s *Server) resolveEngine(ctx context.Context, form *checkedForm, setupLett
 		form.serverCommand("simulate", setupLetter, withoutFields(setupFields, tokenBudgetField)...),
 		setupLetter,
 	)
-	_ = s.executor.runJSON(ctx, cmd.withArgs("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil) // the card will show the error
+
+	// The error can be ignored, because the setup's own command will report it on the card.
+	_ = s.executor.runJSON(ctx, cmd.withArgs("--input=16", "--output=1", "--limit=1", "--arrival=burst"), &run, nil)
 	for _, d := range run.Deployments {
 		form.engineBySetup[setupLetter] = d.Engine
 	}

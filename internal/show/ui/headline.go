@@ -15,14 +15,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// formErrorUpdates answers a form that gives no command. The old results stay dimmed, unless an input is missing.
+// formErrorUpdates shows the error of an invalid form. The old results stay, dimmed, unless an input is missing, in
+// which case they are cleared.
 func (s *Server) formErrorUpdates(v formValues, cmdErr *commandError) domUpdates {
 	updates := domUpdates{
-		"headline": headlineText(
-			cmp.Or(cmdErr.title, "Check your entry"),
-			cmdErr.Message,
-			invalidFieldMarker(cmdErr.field),
-		),
+		"headline": headlineText(cmp.Or(cmdErr.title, "Check your entry"), cmdErr.Message,
+			invalidFieldMarker(cmdErr.field)),
 		"about": nil,
 	}
 
@@ -50,8 +48,9 @@ func simulatedSetups(setups []*setupResult) []*setupResult {
 	return slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !setup.wasSimulated() })
 }
 
-// bestSetup returns the setup that the page speaks of: the cheapest that meets the SLO, or else the first
-// that ran, or nil. Unless all have prices, it is the one with the fewest GPUs, and byPrice is false.
+// bestSetup returns the setup for the headline: the cheapest that meets the SLO, or else the first that was simulated,
+// or nil. If a setup that meets the SLO lacks a price, setups are compared by GPUs (GPU-hours for a batch), and byPrice
+// is false.
 func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 	setups = simulatedSetups(setups)
 	meeting := slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !setup.meetsSLO() })
@@ -79,7 +78,7 @@ func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 	return best, byPrice
 }
 
-// renderHeadline gives the answer in one sentence, and what it rests on.
+// renderHeadline shows the answer in one sentence, followed by its basis or by advice.
 func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	setup, byPrice := bestSetup(setups)
 	if setup == nil {
@@ -99,11 +98,9 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 	fleet := fmt.Sprintf("Setup %s (%s × %s)",
 		strings.ToUpper(setup.letter), formatExact(*trial.GPUs), strings.ToUpper(setup.gpu(form)))
 	load := form.loadText(form.userLoad())
-	model := human.Join(
-		" in ",
+	model := human.Join(" in ",
 		form.modelDisplayName(setup.letter, setup.deployments[0].Model),
-		form.get(weightsField.forSetup(setup.letter)),
-	)
+		form.get(weightsField.forSetup(setup.letter)))
 	basis := "Simulated for " + model + ", not measured."
 	if fitted := form.filesBySlot[fittedFile]; form.usesFit(setup.letter) && !setup.findings.Has("fit_not_applied") {
 		basis = "Simulated for " + model + " with " + fitted[0].name + ", the speed that you measured."
@@ -151,8 +148,8 @@ func priceText(usdPerHour *float64, job *study.Job) string {
 	return ""
 }
 
-// modelDisplayName returns the user's name for the model of a setup. The program gives all models of one shape the
-// same.
+// modelDisplayName returns the name of the form's model if the setup serves that model, and otherwise simulatedName.
+// The form's name is better because the program reports one name for all models of the same shape.
 func (cf *checkedForm) modelDisplayName(setupLetter, simulatedName string) string {
 	if cf.usesFormModel(setupLetter) {
 		return cmp.Or(cf.modelName, simulatedName)

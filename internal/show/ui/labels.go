@@ -26,7 +26,8 @@ var (
 	plainWord   = regexp.MustCompile(`^[a-z]+$`)
 )
 
-// namedFields returns the fields of a setup. Where a launch line or a file describes it, --tp and --model may be the engine's.
+// namedFields indexes the fields of a setup by key and by flag. It omits --tp and --model if a launch line or a file
+// describes the server, because a message may then mean the engine's flags of those names.
 func (v formValues) namedFields(setupLetter string) fieldsByName {
 	fields := fieldsByName{
 		"--" + v.loadKind():      v.loadField(),
@@ -42,18 +43,19 @@ func (v formValues) namedFields(setupLetter string) fieldsByName {
 	return fields
 }
 
-// keepOnlyFlags suits a message about a configuration file, in which the user writes keys.
+// keepOnlyFlags removes the entries for keys, so that a message about a configuration file keeps the keys that the user
+// wrote there.
 func (fields fieldsByName) keepOnlyFlags() {
 	maps.DeleteFunc(fields, func(name string, _ formField) bool { return !strings.HasPrefix(name, "--") })
 }
 
-// rewordForPage returns a finding or an error without its advice for the command line, and with labels for its
-// settings.
+// rewordForPage removes the command-line advice from the message of a finding or an error, and replaces flags and keys
+// with the labels of their fields.
 func (fields fieldsByName) rewordForPage(message string, a advice.Advice) string {
 	return settingName.ReplaceAllStringFunc(a.RemoveFrom(message), fields.label)
 }
 
-// label returns the page's words for a match of [settingName].
+// label returns the text that replaces a match of [settingName] on the page.
 func (fields fieldsByName) label(mention string) string {
 	name, value, _ := strings.Cut(mention, "=")
 	name, setsKey := strings.CutPrefix(name, "--set ")

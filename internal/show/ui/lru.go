@@ -8,7 +8,7 @@ import (
 // lruCache holds values up to a total size. The least recently used ones make room for new ones.
 type lruCache[V any] struct {
 	capacity int
-	onEvict  func(V) // frees a value that leaves; may be nil
+	onEvict  func(V) // frees an evicted value; may be nil
 
 	mu    sync.Mutex
 	items []lruEntry[V] // from least to most recently used

@@ -52,7 +52,7 @@ func (f formField) normalizeNumber(text string) (plain string, ok bool) {
 	return formatDecimal(factor * toNumber(plain)), factor > 0 && numberPattern.MatchString(plain)
 }
 
-// formatDecimal writes a number without an exponent, and without the noise of binary fractions.
+// formatDecimal formats a number without an exponent. It rounds to nine decimals to hide floating-point error.
 func formatDecimal(v float64) string {
 	return strconv.FormatFloat(toNumber(strconv.FormatFloat(v, 'f', 9, 64)), 'f', -1, 64)
 }

@@ -34,8 +34,8 @@ func (v formValues) filledOtherGPUs() []otherGPU {
 	})
 }
 
-// onGPU returns the form with a setup moved to another GPU type, to which a correction with a warning about its server
-// is not carried.
+// onGPU returns a copy of the form in which a setup has another GPU type, and no pools from an earlier search.
+// [formValues.fitScope] decides whether the setup keeps its fit.
 func (cf *checkedForm) onGPU(setupLetter, gpu string) *checkedForm {
 	moved := cf.withoutSearchPools(setupLetter)
 	moved.set(gpuField.forSetup(setupLetter), gpu)

@@ -13,15 +13,16 @@ import (
 
 const (
 	maxRebuilds   = 8
-	rebuiltFolder = "traffic" // in the commands that are shown
+	rebuiltFolder = "traffic" // the folder's name in the commands that the page shows
 )
 
-// rebuiltTraffic holds the requests that one command has rebuilt from the counts of servers. Their lengths and
-// prefixes depend on the server of that command, so all other commands read its file.
+// rebuiltTraffic holds the requests that a command has rebuilt from servers' counters. Their lengths and prefixes
+// depend on the server that the command simulates, so they are rebuilt once, and all other commands read the resulting
+// file.
 type rebuiltTraffic struct {
 	command     command
 	file        upload
-	sourceSetup string // the letter of the setup that it was checked against, if any
+	sourceSetup string // the letter of the setup that the traffic was checked against, or ""
 }
 
 func (cf *checkedForm) needsRebuilding() bool {
@@ -35,20 +36,21 @@ func (e *commandError) needsMatch() bool {
 	return len(e.Problems) == 1 && matchField.setsKey(e.Problems[0].Advice.Key)
 }
 
-// trafficSource returns the setup that stands for the servers which counted the traffic, and the fields that describe
-// those.
+// trafficSource returns the setup that is assumed to describe the servers whose counters were uploaded, and the fields
+// to use from that setup.
 func (cf *checkedForm) trafficSource() (setupLetter string, fields []formField) {
 	isTraffic := func(id string) bool { return slices.Contains(cf.uploadIDs(logSlot), id) }
 	for _, setupLetter := range cf.setupLetters() {
-		if slices.ContainsFunc(cf.uploadIDs(serverSlot.forSetup(setupLetter)), isTraffic) { // the other fields are changes to try
+		// An engine log describes its own server, so the setup's other fields are only changes to try.
+		if slices.ContainsFunc(cf.uploadIDs(serverSlot.forSetup(setupLetter)), isTraffic) {
 			return setupLetter, []formField{gpuField, workloadField}
 		}
 	}
 	return allSetupLetters[0], withoutFields(setupFields, priceField, instancesField)
 }
 
-// withRebuildArgs adds the logs to a simulation, with all that says how to read them. The limit does not cut the file
-// of rebuilt traffic.
+// withRebuildArgs adds the logs, and all settings for reading them, to a "reprise simulate" command. --limit=1 shortens
+// the simulation, but not the file of rebuilt traffic.
 func (cf *checkedForm) withRebuildArgs(cmd command) command {
 	for _, setupLetter := range cf.setupLetters() {
 		for _, file := range cf.filesBySlot[settingsSlot.forSetup(setupLetter).name] {
@@ -62,8 +64,8 @@ func (cf *checkedForm) withRebuildArgs(cmd command) command {
 	return cf.withRequests(cmd).withArgs("--limit=1")
 }
 
-// rebuildTraffic gives a form its traffic. If the setup that counted it cannot run, its card says why, and the traffic
-// is unchecked.
+// rebuildTraffic sets form.rebuiltTraffic. If the setup from [checkedForm.trafficSource] cannot run, the traffic is
+// rebuilt without being checked against a server, and that setup's card shows the error.
 func (s *Server) rebuildTraffic(ctx context.Context, form *checkedForm) *commandError {
 	setupLetter, fields := form.trafficSource()
 	traffic, err := s.runRebuild(ctx,

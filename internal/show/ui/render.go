@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
-// slowerLabel names the second curve. It is a scenario, and no range of errors.
+// slowerLabel names the curve of the slower servers. That curve is a scenario, not an error range.
 const slowerLabel = slowdownPercent + "\u00a0% slower"
 
 // toNumber returns the value of a field that has been checked, or 0 if it is empty.
@@ -51,7 +51,7 @@ func (cf *checkedForm) goalText() string {
 	return "meet the deadline"
 }
 
-// loadUnitFor returns the unit that follows a load.
+// loadUnitFor is [checkedForm.loadUnit], but in the singular for a load of 1.
 func (cf *checkedForm) loadUnitFor(load float64) string {
 	if load == 1 {
 		return strings.NewReplacer("requests", "request", "users", "user", "tasks", "task").Replace(cf.loadUnit())
@@ -59,7 +59,7 @@ func (cf *checkedForm) loadUnitFor(load float64) string {
 	return cf.loadUnit()
 }
 
-// loadText writes a load with its unit.
+// loadText formats a load with its unit.
 func (cf *checkedForm) loadText(load float64) string {
 	if load == 1 && cf.loadField().configKey == scaleField.configKey {
 		return "the traffic of the " + page.Plural(float64(len(cf.filesBySlot[logFile])), "log")
@@ -67,7 +67,7 @@ func (cf *checkedForm) loadText(load float64) string {
 	return formatExact(load) + "\u00a0" + cf.loadUnitFor(load)
 }
 
-// formatExact formats a load or a count in full: rounding could lift a capacity above what was found.
+// formatExact formats a load or a count with up to six decimals, because coarser rounding could overstate a capacity.
 func formatExact(v float64) string {
 	_, decimals, _ := strings.Cut(strconv.FormatFloat(v, 'f', -1, 64), ".")
 	return human.Fixed(v, min(len(decimals), 6))
@@ -93,20 +93,17 @@ func button(text string, attributes ...g.Node) g.Node {
 	return h.Button(h.Type("button"), g.Group(attributes), g.Text(text))
 }
 
-// setFieldsButton is a button that gives fields new values.
 func setFieldsButton(text string, v url.Values, attributes ...g.Node) g.Node {
 	return button(text, h.Data("set", v.Encode()), g.Group(attributes))
 }
 
-// goToButton is a button that leads to a field.
 func goToButton(f formField) g.Node {
 	return button("Go to “"+f.label+"”", h.Data("lead", f.name))
 }
 
-// pickFileButton is a button that asks for a file.
 func pickFileButton(text string) g.Node { return button(text, h.Data("lead", "pick")) }
 
-// invalidFieldMarker tells the script which fields to mark.
+// invalidFieldMarker returns hidden elements that tell the browser's script which fields to mark as invalid.
 func invalidFieldMarker(names ...string) g.Node {
 	return g.Map(names, func(name string) g.Node {
 		return h.Span(h.Hidden(""), h.Data("faulty", name))
@@ -126,11 +123,7 @@ const (
 
 func statusPill(style, text string) g.Node {
 	sign := map[string]string{styleGood: "✓", styleBad: "✕", styleUnknown: "?"}[style]
-	return h.Span(
-		h.Class("pill "+style),
-		h.Span(h.Aria("hidden", "true"), g.Text(sign+" ")),
-		g.Text(text),
-	)
+	return h.Span(h.Class("pill "+style), h.Span(h.Aria("hidden", "true"), g.Text(sign+" ")), g.Text(text))
 }
 
 func reportLink(id, text string) g.Node {
@@ -172,10 +165,9 @@ func (c command) render(mark g.Node) g.Node {
 		if strings.Contains(arg, "\n") {
 			return g.Text(arg + " ")
 		}
-		return g.Group{h.Span(g.Text(arg)), g.Text(" ")} // which keeps a flag and its value on one line
+		return g.Group{h.Span(g.Text(arg)), g.Text(" ")} // the span keeps a flag and its value on one line
 	})
-	return h.Div(h.Class("command"), mark, h.Code(args),
-		button("Copy", h.Class("copy")))
+	return h.Div(h.Class("command"), mark, h.Code(args), button("Copy", h.Class("copy")))
 }
 
 func renderCommands(form *checkedForm, setups []*setupResult) g.Node {
@@ -191,7 +183,7 @@ func renderCommands(form *checkedForm, setups []*setupResult) g.Node {
 		}))
 }
 
-// renderModelInfo describes the model of the field, and names the setups that serve another.
+// renderModelInfo describes the model in modelField, and names the setups that serve another model.
 func (s *Server) renderModelInfo(form *checkedForm) g.Node {
 	var about string
 	if m := s.catalogue.findModel(form.modelName); m != nil {

@@ -25,7 +25,7 @@ var (
 		engineField, versionField, weightsField, cacheDtypeField, contextField,
 		ropeField, seqsField, memoryField, workloadField,
 	}
-	// fixedCacheFields are kept too if the size of the cache is given, because that holds for one layout on one GPU.
+	// fixedCacheFields are kept too if the user gives a KV cache size, which is valid for only one layout and GPU type.
 	fixedCacheFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}
 )
 
@@ -37,7 +37,7 @@ type fleetSearch struct {
 	fixedFields []formField
 	baseCommand command
 	gpus        []string
-	pricesByGPU map[string]string // the lowest that a setup gives each GPU, or ""
+	pricesByGPU map[string]string // the lowest price that the form gives each GPU type, or ""
 
 	reportID       string
 	recommendation study.Recommendation
@@ -58,15 +58,15 @@ func (s *fleetSearch) command() command {
 	return cmd
 }
 
-// costsMoreThan reports whether a single GPU of any of its types exceeds an hourly price. An expensive GPU may still
-// end a batch for less.
+// costsMoreThan reports whether even one GPU of the search's cheapest type costs more than usd an hour. It is always
+// false for a batch, which an expensive GPU may still finish for less.
 func (s *fleetSearch) costsMoreThan(usd float64) bool {
 	return !s.form.isBatch() &&
 		!slices.ContainsFunc(s.gpus, func(gpu string) bool { return toNumber(s.pricesByGPU[gpu]) <= usd })
 }
 
-// pricesByGPU returns the GPUs of the setups and the other ones, each with the lowest price that the form gives it, or
-// with "".
+// pricesByGPU maps each GPU type of the setups and of otherGPUs to its lowest price in the form, or to "" if it has
+// none.
 func (cf *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	prices := map[string]string{}
 	offer := func(gpu, price string) {
@@ -84,7 +84,8 @@ func (cf *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	return prices
 }
 
-// withoutSearchPools returns the form without the pools that an earlier search has given a setup.
+// withoutSearchPools returns a copy of the form without the prefill and decode pools that an earlier search gave a
+// setup.
 func (cf *checkedForm) withoutSearchPools(setupLetter string) *checkedForm {
 	clone := *cf
 	clone.formValues = maps.Clone(cf.formValues)
@@ -105,14 +106,14 @@ func (cf *checkedForm) hasDeploymentFile(setupLetter string) bool {
 	return filesOfKind(cf.filesBySlot[serverSlot.forSetup(setupLetter).name], deploymentFile) != nil
 }
 
-// planSearches returns one search for each setup's own settings, so that the order of the cards decides nothing. Each
-// also has the other GPU types.
+// planSearches returns searches that cover each setup's own settings, so that the order of the cards does not affect
+// the result. A setup's settings are tried on its own GPU type and on the types in otherGPUs.
 func (cf *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSearch) {
 	for _, setup := range setups {
 		setupLetter := setup.letter
 		baseForm := cf.withoutSearchPools(setupLetter)
 		add := func(searchForm *checkedForm, gpu string, fixedFields []formField, args ...string) {
-			if cf.hasDeploymentFile(setupLetter) { // or the router of the files would stay
+			if cf.hasDeploymentFile(setupLetter) { // otherwise the search would keep the files' router
 				fixedFields = append(slices.Clip(fixedFields), routerField)
 			}
 
@@ -143,10 +144,7 @@ func (cf *checkedForm) planSearches(setups []*setupResult) (searches []*fleetSea
 			tp := strconv.Itoa(setup.deployments[0].TensorParallel)
 			baseForm.set(tpField.forSetup(setupLetter), tp)
 			add(baseForm, setup.gpu(cf), slices.Concat(fixedSearchFields, fixedCacheFields))
-			otherTPs := lists.Filter(
-				[]string{"1", "2", "4", "8"},
-				func(other string) bool { return other != tp },
-			)
+			otherTPs := lists.Filter([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
 			add(baseForm, setup.gpu(cf), fixedSearchFields, "--vary=tp="+strings.Join(otherTPs, ","))
 		}
 
@@ -174,7 +172,7 @@ func (s *fleetSearch) hasWinner() bool {
 	return s.err == nil && s.recommendation.Best != nil && s.recommendation.Findings.Of(metrics.Void) == nil
 }
 
-// cardValues returns the fields of the next card with a fleet of a search.
+// cardValues returns the field values that put a fleet from a search into the card of [formValues.nextLetter].
 func (s *Server) cardValues(search *fleetSearch, fleet *study.Fleet) formValues {
 	form := search.form
 	setupLetter := form.nextLetter()
@@ -187,7 +185,7 @@ func (s *Server) cardValues(search *fleetSearch, fleet *study.Fleet) formValues 
 	for _, f := range slices.Concat(search.fixedFields, sourceFields) {
 		card.set(f.forSetup(setupLetter), form.get(f.forSetup(search.setupLetter)))
 	}
-	delete(card, launchLineField.forSetup(setupLetter).name) // the browser has it under its id
+	delete(card, launchLineField.forSetup(setupLetter).name) // the browser finds the line through lineIDField
 	card.set(gpuField.forSetup(setupLetter), search.gpus[0])
 
 	var settings study.Object
@@ -212,7 +210,7 @@ type searchWinner struct {
 	form       *checkedForm // the form with cardValues filled in
 }
 
-// confirmWinner runs the card of a search's best fleet.
+// confirmWinner simulates a search's best fleet as a setup, to get the result that its card would show.
 func (s *Server) confirmWinner(ctx context.Context, search *fleetSearch) *searchWinner {
 	setupLetter := search.form.nextLetter()
 	w := &searchWinner{search: search, cardValues: s.cardValues(search, search.recommendation.Best)}
@@ -232,8 +230,8 @@ func (s *Server) confirmWinner(ctx context.Context, search *fleetSearch) *search
 	return w
 }
 
-// simulateSetup returns the result of a card. Its commands are those of [Server.streamResults], so they share the
-// cache.
+// simulateSetup runs a setup to completion without showing progress. It uses the same commands as
+// [Server.streamResults], so the two share cached output.
 func (s *Server) simulateSetup(ctx context.Context, form *checkedForm, setupLetter string) *setupResult {
 	setup := &setupResult{letter: setupLetter}
 	s.runSetup(ctx, form, setup, func(change func()) { change() })
@@ -251,6 +249,5 @@ func isSameFleet(a, b *setupResult) bool {
 		return d
 	}
 	isSamePool := func(x, y metrics.Deployment) bool { return normalize(x) == normalize(y) }
-	return cmp.Or(a.cost()) == cmp.Or(b.cost()) &&
-		slices.EqualFunc(a.deployments, b.deployments, isSamePool)
+	return cmp.Or(a.cost()) == cmp.Or(b.cost()) && slices.EqualFunc(a.deployments, b.deployments, isSamePool)
 }

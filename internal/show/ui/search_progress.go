@@ -17,10 +17,11 @@ type searchProgress struct {
 	priorBestSize string  // the size of the cheapest fleet from before the search, or ""
 	priorBestCost float64 // its cost, or +Inf
 
-	bestFleet, confirmedFleet *study.Fleet // of the latest events of those kinds
+	bestFleet, confirmedFleet *study.Fleet // from the latest EventBest and EventAnswer
 }
 
-// applyEvent takes an event, and says how far the search has got. A confirmed fleet stays until another is confirmed.
+// applyEvent records an event, and renders the search's progress. Once a fleet is confirmed, unconfirmed fleets no
+// longer replace it.
 func (p *searchProgress) applyEvent(e study.Event) g.Node {
 	switch e.Event {
 	case study.EventBest:

@@ -23,8 +23,8 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// The policies of the page, and of a report. A report has inline styles and scripts, so its sandbox
-// keeps it away from the page's token.
+// The Content-Security-Policy headers of the page and of a report. A report has inline styles and scripts, so it runs
+// in a sandbox that cannot reach the page's token.
 const (
 	pagePolicy   = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 	reportPolicy = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'"
@@ -34,7 +34,7 @@ const (
 type Options struct {
 	Program string   // the path of reprise
 	Port    int      // on 127.0.0.1; 0 takes a free one
-	Runs    []string // what the page links the reports of
+	Runs    []string // the folders whose reports the page links to
 	Run     Runner   // takes the place of Program, if not nil
 }
 
@@ -42,12 +42,12 @@ type Options struct {
 type Server struct {
 	listener    net.Listener
 	host, token string
-	tempDir     string // private, and deleted at the end
+	tempDir     string // private, and deleted by Close
 	executor    *executor
 	catalogue   catalogue
 	linkedRuns  []linkedRun
 
-	uploadMu    sync.Mutex // held while a file arrives, so that at most one exceeds the capacity of uploads
+	uploadMu    sync.Mutex // held during an upload, so that at most one file is stored beyond the size limit
 	uploads     *lruCache[upload]
 	launchLines *lruCache[[]byte]
 	rebuilds    *lruCache[rebuiltTraffic]
@@ -100,10 +100,10 @@ func (s *Server) prepare(ctx context.Context, options Options) (err error) {
 	return s.catalogue.load(ctx, s.executor)
 }
 
-// Address returns what the user opens. A browser sends the fragment to no server.
+// Address returns the URL for the user to open. The token is in the fragment, which a browser sends to no server.
 func (s *Server) Address() string { return "http://" + s.host + "/#" + s.token }
 
-// Serve answers requests until ctx ends, and returns when all children have ended.
+// Serve answers requests until ctx ends, and returns when all child processes have ended.
 func (s *Server) Serve(ctx context.Context) error {
 	web := &http.Server{
 		Handler:           s.guard(s.routes()),
@@ -116,7 +116,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		return err
 	}
 
-	s.uploadMu.Lock() // nothing may be written after this
+	s.uploadMu.Lock() // waits for an upload that is still being written
 	defer s.uploadMu.Unlock()
 
 	// Taking every slot waits for the running children, and lets no new one start.
@@ -153,8 +153,8 @@ func (s *Server) routes() http.Handler {
 	return mux
 }
 
-// guard rejects other hosts, as after DNS rebinding, other origins, and work without the token. The
-// token is in no cookie, because a cookie goes to every port of a host.
+// guard rejects requests for another host (as after DNS rebinding), and requests other than GET that come from another
+// origin or lack the token. The token is not in a cookie, because a browser sends cookies to every port of a host.
 func (s *Server) guard(next http.Handler) http.Handler {
 	next = http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -61,7 +61,7 @@ func flattenKeys(prefix string, section map[string]any) (settings study.Object) 
 
 // applySettings copies the settings of source into the fields of the traffic, the model and the setup "a", "b" or "c".
 func (s *Server) applySettings(form formValues, setupLetter string, source upload) {
-	var extraSettings study.Object // those that no field can show
+	var extraSettings study.Object // the settings that no field can show
 	for _, setting := range source.settings {
 		field, hasField := form.fieldForKey(setupLetter, setting.Key)
 		value := field.displayValue(gjson.ParseBytes(setting.Value).String())

@@ -26,22 +26,23 @@ import (
 
 // The kinds of uploads.
 const (
-	logFile        = "log" // of requests, or a recording, or any other trace
+	logFile        = "log" // a request log, a recording, or any other trace
 	benchmarkFile  = "benchmark"
 	fittedFile     = "fitted"
 	modelFile      = "config"     // a model's config.json
 	deploymentFile = "deployment" // a manifest or a compose file
 	engineLog      = "engine-log"
-	logExcerpt     = "log-excerpt" // of an engine, without the lines that describe its server
+	logExcerpt     = "log-excerpt" // an engine log without the start-up lines that describe its server
 	scriptFile     = "script"      // a launch line in a file
 	settingsFile   = "settings"    // a configuration of Reprise
-	fleetSettings  = "fleet"       // no file, but the settings of a search's answer that no field holds
+	fleetSettings  = "fleet"       // not a file: the settings of a search's fleet that have no field
 )
 
 // maxDescriptionBytes is how much of a file is searched for the description of a model or a server.
 const maxDescriptionBytes = 4 << 20
 
-// fewTasks is the number of agents' tasks below which their recorded starts are a sample, and no load.
+// fewTasks is the number of agent tasks below which a log counts as a sample, whose start times do not represent a real
+// load.
 const fewTasks = 100
 
 // benchmarkFormats are the formats of traces that benchmark tools write as their results.
@@ -49,13 +50,14 @@ var benchmarkFormats = []string{"vllm-bench", "guidellm", "aiperf-profile"}
 
 var (
 	deploymentKey = regexp.MustCompile(`(?m)^["']?(apiVersion|services)["']? *:`)
-	// looseModelPattern matches a config.json that is no strict JSON, such as one with the Infinity of Mamba models.
+	// looseModelPattern matches a config.json that is not strict JSON, such as one with the Infinity of Mamba models.
 	looseModelPattern   = regexp.MustCompile(`^(\s|(//|#).*)*\{\s*\n(?s:.*)"num_hidden_layers"\s*:`)
 	gpuCataloguePattern = regexp.MustCompile(`(?i)^(\s|"?#.*)*[\w",;\t ]*\bbf16_tflops\b`)
 	sectionKey          = regexp.MustCompile(`(?m)^(trace|engine|latency|cluster|sla) *:\s*($|[{#])`)
 )
 
-// whyUnusable names a file that only the command line takes, or returns "".
+// whyUnusable returns the reason why the page cannot use a file that only the command line accepts, or "" for other
+// files.
 func whyUnusable(text []byte) string {
 	switch gjson.GetBytes(text, "schema").Str {
 	case rundir.InfoSchema, metrics.SummarySchema, study.SweepSchema, study.RecommendationSchema:
@@ -103,9 +105,10 @@ func readFileHead(path string) ([]byte, error) {
 	return textfile.Clean(text), err
 }
 
-// identifyUpload finds the kind of an upload. For a file that nothing reads, it returns what is wrong with it as a log.
+// identifyUpload sets the kind of an upload, and the fields that belong to that kind. If no reader accepts the file, it
+// returns the error from reading the file as a log.
 func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
-	text, _ := readFileHead(file.path) // the reader of logs says why a file has no text
+	text, _ := readFileHead(file.path) // the log reader will report an unreadable file
 	if why := whyUnusable(text); why != "" {
 		return fmt.Errorf("%s is not used, because %s", file.name, why)
 	}
@@ -117,7 +120,9 @@ func (s *Server) identifyUpload(ctx context.Context, file *upload) (err error) {
 		file.fittedGPU = gjson.GetBytes(text, "settings.gpu").Str
 		file.missesTTFT = gjson.GetBytes(text, `findings.#(code=="ttft_unexplained")`).Exists()
 		file.hasConfigWarning = gjson.GetBytes(text, `findings.#(code=="description_in_doubt")`).Exists()
-		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "deployment").Raw), &file.fittedServer) // the program checks the file
+
+		// The error can be ignored, because the program validates the file.
+		_ = json.Unmarshal([]byte(gjson.GetBytes(text, "deployment").Raw), &file.fittedServer)
 	case settingsFile:
 		file.settings, err = readSettings(file.name, text)
 	case "":
@@ -136,7 +141,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 	}
 	err := s.executor.runJSON(ctx, cmd.withArgs("trace", "validate", file.path), &log, nil)
 
-	// A file that is no trace, or a trace only when rebuilt from a server's counters, may be an engine's log.
+	// A file that is not a trace, or from whose counters a trace must be rebuilt, may be an engine log.
 	lacksRequestRows := err != nil || log.Format == frommetrics.Format
 	switch kind := enginelog.KindOf(file.path); {
 	case lacksRequestRows && kind == enginelog.Alone:
@@ -159,8 +164,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 	case err != nil && asCommandError(err).needsMatch():
 		file.kind = logFile
 		file.isPrometheus = true
-	case err == nil ||
-		s.executor.runJSON(ctx, cmd.withArgs("explain", file.path), &struct{}{}, nil) == nil:
+	case err == nil || s.executor.runJSON(ctx, cmd.withArgs("explain", file.path), &struct{}{}, nil) == nil:
 		file.kind = benchmarkFile
 	case isLaunchScript(text):
 		file.kind = scriptFile
@@ -194,6 +198,6 @@ func unknownColumns(path string) (names, missingRoles []string) {
 	if err != nil {
 		return nil, nil
 	}
-	head, _ := in.Head() // without one there are no columns
+	head, _ := in.Head() // after an error, no columns are found
 	return sheet.Unknown(head)
 }

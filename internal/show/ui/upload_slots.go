@@ -76,14 +76,14 @@ func (v formValues) describesServer(setupLetter string) bool {
 	return v.launchLine(setupLetter) != "" || len(v.uploadIDs(serverSlot.forSetup(setupLetter))) > 0
 }
 
-// missingInputError returns the error of a form that lacks an input.
 func missingInputError(field, format string, args ...any) *commandError {
 	cmdErr := fieldError(field, format, args...)
 	cmdErr.title = "An input is missing"
 	return cmdErr
 }
 
-// resolveFiles finds the uploads of a form. The example never stands in for one that is missing.
+// resolveFiles fills form.filesBySlot. A missing upload or launch line is an error, and never falls back on the example
+// values. Inputs that conflict are an error too.
 func (s *Server) resolveFiles(form *checkedForm) *commandError {
 	for _, slot := range form.uploadSlots() {
 		for _, id := range form.uploadIDs(slot) {
@@ -122,8 +122,8 @@ func (v formValues) lacksLaunchLine(setupLetter string) bool {
 	return v.get(lineIDField.forSetup(setupLetter)) != "" && v.launchLine(setupLetter) == ""
 }
 
-// serverDescriptions returns those of a setup's files that describe its server. An engine's log does so only if it is
-// the first of several logs, or alone.
+// serverDescriptions returns the files that describe a setup's server: all except the engine logs or, if there are only
+// engine logs, the first one.
 func serverDescriptions(files []upload) []upload {
 	if others := lists.Filter(files, func(file upload) bool { return file.kind != engineLog }); others != nil {
 		return others
@@ -153,7 +153,7 @@ func (s *Server) uploadUpdates(v formValues) domUpdates {
 		updates["file-"+slot.name] = chips
 	}
 
-	// A launch line that the address names but the form lacks is shown like a missing file.
+	// A launch line that the URL names but the form lacks is shown like a missing file.
 	for _, setupLetter := range lists.Filter(v.setupLetters(), v.lacksLaunchLine) {
 		updates["file-"+serverSlot.forSetup(setupLetter).name] = fileChip(launchLineField.label, "", url.Values{
 			lineIDField.forSetup(setupLetter).name: {""},
@@ -161,19 +161,16 @@ func (s *Server) uploadUpdates(v formValues) domUpdates {
 	}
 
 	for _, f := range columnFields {
-		updates[f.name] = renderOptions(
-			slices.Concat(f.options, plainOptions(columns...)),
-			v.get(f),
-		)
+		updates[f.name] = renderOptions(slices.Concat(f.options, plainOptions(columns...)), v.get(f))
 	}
 	return updates
 }
 
-// removalChanges returns the changes that remove an upload.
+// removalChanges returns the field values that remove an upload from a slot, and reset the fields that depend on it.
 func (v formValues) removalChanges(slot uploadSlot, id string) url.Values {
 	remainingIDs := slices.DeleteFunc(v.uploadIDs(slot), func(other string) bool { return other == id })
 	changes := url.Values{slot.name: {strings.Join(remainingIDs, ",")}}
-	if slot.name == modelSlot.name && len(remainingIDs) == 0 { // or the example would take its place
+	if slot.name == modelSlot.name && len(remainingIDs) == 0 { // otherwise the setups would serve the example model
 		for _, setupLetter := range v.setupLetters() {
 			changes.Set(useFormModelField.forSetup(setupLetter).name, "")
 		}
@@ -192,19 +189,15 @@ func (v formValues) removalChanges(slot uploadSlot, id string) url.Values {
 	return changes
 }
 
-// fileChip shows an input, whose name is "" if it is missing.
+// fileChip shows an input's name, or "missing" if name is "", with a button that applies removalChanges.
 func fileChip(label, name string, removalChanges url.Values) g.Node {
 	return h.Div(h.Class("file"), h.Span(g.Text(label)),
-		h.B(
-			g.If(name == "", h.Class(styleBad)),
-			h.Title(name),
-			g.Text(cmp.Or(name, "missing")),
-		),
+		h.B(g.If(name == "", h.Class(styleBad)), h.Title(name), g.Text(cmp.Or(name, "missing"))),
 		setFieldsButton("×", removalChanges, h.Aria("label", "Remove "+cmp.Or(name, label))))
 }
 
-// handleSaveLine stores a launch line under an id that the browser has generated, so that the address can name it at
-// once.
+// handleSaveLine stores a launch line. The browser generates the id, so that it can put the id in the page's URL
+// without waiting for the response.
 func (s *Server) handleSaveLine(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("id")
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxFormBytes))
@@ -215,7 +208,7 @@ func (s *Server) handleSaveLine(w http.ResponseWriter, r *http.Request) {
 	s.launchLines.put(id, text, max(len(id)+len(text), minLineBytes))
 }
 
-// handleLoadLine sends a launch line, or nothing if it is not here.
+// handleLoadLine sends a stored launch line, or an empty body for an unknown id.
 func (s *Server) handleLoadLine(w http.ResponseWriter, r *http.Request) {
 	text, _ := s.launchLines.get(r.PathValue("id"))
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -14,7 +14,8 @@ type namedWorkload struct {
 	name, source                                       string
 	input, output, spread, cachedPercent, pauseSeconds string
 
-	// load and ttftMs are examples that suit these requests: the setup with which the page opens meets them.
+	// load and ttftMs are example values that suit these requests: the page's initial setup meets that TTFT at that
+	// load.
 	load, ttftMs string
 }
 
@@ -25,27 +26,12 @@ var namedWorkloads = []namedWorkload{
 		source: "From 19,366 chat requests in Azure’s trace of 2023, which does not record shared prefixes."},
 	{name: "Code completion", input: "2048", output: "28", spread: "1", load: "1", ttftMs: "2000",
 		source: "From 8,819 code requests in Azure’s trace of 2023, which does not record shared prefixes."},
-	{
-		name:          "Long chat with history",
-		input:         "12035",
-		output:        "343",
-		spread:        "1.3",
-		cachedPercent: "37",
-		load:          "0.3",
-		ttftMs:        "10000",
-		source:        "From 12,031 requests in Mooncake’s conversation trace.",
-	},
-	{
-		name:          "Coding agent",
-		input:         "51407",
-		output:        "537",
-		spread:        "0.6",
-		cachedPercent: "90",
-		pauseSeconds:  "7",
-		load:          "4",
-		ttftMs:        "5000",
-		source:        "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks.",
-	},
+	{name: "Long chat with history", input: "12035", output: "343", spread: "1.3", cachedPercent: "37",
+		load: "0.3", ttftMs: "10000",
+		source: "From 12,031 requests in Mooncake’s conversation trace."},
+	{name: "Coding agent", input: "51407", output: "537", spread: "0.6", cachedPercent: "90", pauseSeconds: "7",
+		load: "4", ttftMs: "5000",
+		source: "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks."},
 }
 
 // fieldValues returns the values that give the form this workload.
@@ -60,7 +46,8 @@ func (w namedWorkload) fieldValues() url.Values {
 	}
 }
 
-// exampleValues returns the load and the SLO, which the script sets unless the user has. Only users have a think time.
+// exampleValues returns the load and the SLO, which the browser's script sets unless the user has entered them. A
+// workload with a think time is counted in users, because no other kind of load has one.
 func (w namedWorkload) exampleValues() url.Values {
 	loadKind := byRate
 	if w.pauseSeconds != "" {
@@ -73,8 +60,8 @@ func (w namedWorkload) exampleValues() url.Values {
 	}
 }
 
-// workloadMenu renders the menu of namedWorkloads. It is no field: the script chooses the entry that the fields match,
-// and shows its source.
+// workloadMenu renders the menu of namedWorkloads. The menu is not a form field: the browser's script selects the entry
+// that matches the fields, and shows that entry's source.
 func (r formRenderer) workloadMenu() g.Node {
 	options := g.Map(namedWorkloads, func(w namedWorkload) g.Node {
 		return h.Option(h.Value(w.fieldValues().Encode()),

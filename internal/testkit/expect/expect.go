@@ -1,4 +1,4 @@
-// Package expect compares the values of table tests. Each function names the case by its argument what.
+// Package expect compares the values of table tests. The parameter "what" identifies the case in a failure message.
 package expect
 
 import (
@@ -18,7 +18,7 @@ func NoError(t testing.TB, err error) {
 	}
 }
 
-// Near wants two numbers to be equal apart from rounding.
+// Near checks that two numbers are equal apart from rounding.
 func Near(t testing.TB, what any, got, want float64) {
 	t.Helper()
 	if got != want && !(math.Abs(got/want-1) <= 1e-9) {
@@ -26,7 +26,7 @@ func Near(t testing.TB, what any, got, want float64) {
 	}
 }
 
-// Equal wants two values of one type to be deeply equal. A failure shows them with the names of their fields.
+// Equal checks that two values are deeply equal. A failure shows them with the names of their fields.
 func Equal[T any](t testing.TB, what any, got, want T) {
 	t.Helper()
 	if !reflect.DeepEqual(got, want) {
@@ -34,7 +34,7 @@ func Equal[T any](t testing.TB, what any, got, want T) {
 	}
 }
 
-// Same wants two values to print alike, so 1 is the same as "1". New tests use [Equal].
+// Same checks that two values print alike, so 1 is the same as "1". New tests use [Equal].
 func Same(t testing.TB, what, got, want any) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -42,7 +42,8 @@ func Same(t testing.TB, what, got, want any) {
 	}
 }
 
-// Says wants a text or an error to hold all parts of want, which stars separate. For "" it wants no text, or nil.
+// Says checks that a text or an error contains each of the "*"-separated parts of want, in any order. If want is "",
+// got must be empty or nil.
 func Says(t testing.TB, what, got any, want string) {
 	t.Helper()
 	text := ""

@@ -12,14 +12,14 @@ import (
 // The variables that name the folders. A relative path starts at the module's root.
 const (
 	DataVariable    = "REPRISE_DATA"    // samples of public traces, measurements and model configurations
-	OracleVariable  = "REPRISE_ORACLE"  // cases that other simulators and schedulers have decided
+	OracleVariable  = "REPRISE_ORACLE"  // cases with the results of other simulators and schedulers
 	TracesVariable  = "REPRISE_TRACES"  // whole public traces, with their statistics in expected.json
 	PlannerVariable = "REPRISE_PLANNER" // recorded decisions of NVIDIA Dynamo's Planner
 
 	MeasurementsVariable = "REPRISE_MEASUREMENTS" // published serving runs that are not bundled
 	BenchmarksVariable   = "REPRISE_BENCHMARKS"   // the requests of published benchmark runs
 	TimedRunsVariable    = "REPRISE_TIMED_RUNS"   // published runs with their requests, on which TTFT is scored
-	HeldOutVariable      = "REPRISE_HELD_OUT"     // published starts and pairs of runs on which no rule was chosen
+	HeldOutVariable      = "REPRISE_HELD_OUT"     // published starts and pairs of runs that were not used for tuning
 )
 
 // Folder returns the folder that a variable names, or "" if it is not set.
@@ -48,7 +48,7 @@ func Data(t testing.TB, name string) string {
 }
 
 // ServerLogs returns the folder of real servers' logs and metrics pages, with their values in expected.json. It
-// skips the test if there is none.
+// skips the test if REPRISE_SERVER_LOGS is not set.
 func ServerLogs(t testing.TB) string {
 	t.Helper()
 	dir := Folder("REPRISE_SERVER_LOGS")

@@ -25,7 +25,7 @@ type Scenario struct {
 	Name, Engine string    // the engine is "vllm" or "sglang"
 	Log, Metrics string    // the paths of the log, and of a saved answer of Prometheus
 	Cause        string    // what is meant to limit the servers, or ""
-	Factors      []float64 // on the pass times of each server
+	Factors      []float64 // multipliers of each server's pass times
 	Connector    string    // "store" offloads the KV cache, and "decode" supplies whole prompts
 	Requests     []Request
 }
@@ -33,7 +33,7 @@ type Scenario struct {
 // Request is what a client has asked for. The output of a cancelled one ends where its client left.
 type Request struct {
 	Seconds, Prompt, Output float64
-	Hits                    float64 // KV from a prefill server is no hit
+	Hits                    float64 // excludes KV from a prefill server
 	Fate                    string  // "finished", "cancelled", "gave_up" before the first token, or "open"
 }
 

@@ -1,5 +1,5 @@
-// Package advice marks the words of a message that only a command line can follow, such as "raise --limit". A front
-// end without flags leaves them out, and offers its own control for their key.
+// Package advice marks the parts of a message that only apply on a command line, such as "raise --limit". A front end
+// without flags omits them, and offers its own control for the configuration key instead.
 package advice
 
 import (
@@ -28,7 +28,7 @@ func (a Advice) To(value any) Advice {
 
 func (a Advice) String() string { return a.Text }
 
-// FromArgs returns the advice among the arguments of a format, or none.
+// FromArgs returns the first Advice among the arguments of a format, or the zero Advice.
 func FromArgs(args ...any) Advice {
 	for _, arg := range args {
 		if a, ok := arg.(Advice); ok {
@@ -38,7 +38,7 @@ func FromArgs(args ...any) Advice {
 	return Advice{}
 }
 
-// And returns advice that covers both, with the first key that either has.
+// And combines the parts of a and other. The key and value come from a, or from other if a has no key.
 func (a Advice) And(other Advice) Advice {
 	parts := a.parts()
 	for _, part := range other.parts() {

@@ -113,7 +113,7 @@ func Bound(ms float64) string {
 	return number + " " + unit
 }
 
-// formatDecimal formats a number without the noise that a product of binary fractions leaves.
+// formatDecimal rounds to 12 significant digits, which hides floating-point noise.
 func formatDecimal(v float64) string {
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 12, 64), 64)
 	return strconv.FormatFloat(rounded, 'f', -1, 64)
@@ -165,7 +165,8 @@ func Task(singleCalls bool) string {
 	return "task"
 }
 
-// InClass continues an attainment with the class that has it, or returns "" for that of all requests.
+// InClass returns the words that name a request class after an attainment. An empty name means all requests, and gives
+// "".
 func InClass(name string) string {
 	if name == "" {
 		return ""

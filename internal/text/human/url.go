@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// redactedText stands for a part of a URL that may be a secret.
+// redactedText replaces text that may be a secret.
 const redactedText = "***"
 
 var leadingScheme = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)

@@ -8,7 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// CheckName records a problem unless a setting has one of the known names. The noun says what they name.
+// CheckName records a problem unless a setting has one of the known names. noun is the kind of thing that is named, as
+// in "unknown NOUN".
 func CheckName(p *setting.Problems, field, noun, name string, knownNames ...string) {
 	if !slices.Contains(knownNames, name) {
 		p.Add(Setting(field, name, NotAmong(noun, name, knownNames...)))
@@ -28,12 +29,11 @@ func CheckRange[N int | float64](p *setting.Problems, field string, value N, low
 	if value >= N(low) && value <= N(high) {
 		return
 	}
-	p.Check(false, field, value,
-		"from "+human.Count(float64(low))+" to "+human.Count(float64(high)))
+	p.Check(false, field, value, "from "+human.Count(float64(low))+" to "+human.Count(float64(high)))
 }
 
-// CheckFraction records a problem unless ok. The limits continue "must be a fraction". A value that looks like a
-// percentage gets its fraction as a remedy.
+// CheckFraction records the problem "FIELD must be a fraction LIMITS" unless ok. If the value looks like a percentage,
+// the remedy suggests the equivalent fraction.
 func CheckFraction(p *setting.Problems, ok bool, field string, value float64, limits string) {
 	if ok {
 		return

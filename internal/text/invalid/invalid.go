@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// Setting returns the error of a setting with a message, in which [usererr.This] stands for the field.
+// Setting returns the error of a setting. The field's name replaces [usererr.This] in the message.
 func Setting(field string, value any, message *usererr.Error) *setting.Error {
 	message = message.ForSetting(field)
 	return &setting.Error{
@@ -34,7 +34,7 @@ func (e *NameError) Message() *usererr.Error { return e.Wording }
 // LayoutError is the error for a parallel size by which a model cannot be sharded.
 type LayoutError struct {
 	Key     string         // the key of the parallel size, with its section
-	Wording *usererr.Error // in which [usererr.This] stands for the key
+	Wording *usererr.Error // [usererr.This] in it is replaced by the key
 }
 
 func (e *LayoutError) Error() string { return e.Message().Error() }

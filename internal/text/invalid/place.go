@@ -39,7 +39,7 @@ func InFile(file string, err error) error {
 // lineAfterPath matches the rest of FILE:LINE after the path of the file or of its folder.
 var lineAfterPath = regexp.MustCompile(`^([/\\][^:]+)?:\d+:`)
 
-// beginsWithLine reports whether an editor finds a location at the start of an error, in the file or folder at path.
+// beginsWithLine reports whether an error starts with FILE:LINE:, where FILE is path or a file below path.
 func beginsWithLine(err error, path string) bool {
 	return slices.ContainsFunc([]string{path, filepath.Clean(path)}, func(spelling string) bool {
 		rest, beginsWithPath := strings.CutPrefix(err.Error(), spelling)
@@ -47,7 +47,8 @@ func beginsWithLine(err error, path string) bool {
 	})
 }
 
-// FileOfFlag blames a flag for an error in the file that it names. The flag stands in front, unless FILE:LINE does.
+// FileOfFlag attributes an error in a file to the flag that names the file. It prefixes the message with the flag,
+// unless the message starts with FILE:LINE, where editors look for a location.
 func FileOfFlag(flag, path string, err error) *usererr.Error {
 	if beginsWithLine(err, path) {
 		return usererr.Of(err).OfFlag(flag)

@@ -36,8 +36,8 @@ var secondsByRateUnit = map[string]float64{
 	"/h":    3600,
 }
 
-// Add adds a remedy to an error message, with the plain number that was probably meant. A unit is converted only if
-// name, which is that of the key or the flag, tells what to convert it to.
+// Add adds a remedy with the plain number that was probably meant, if it recognizes the form of the value. name is the
+// key or the flag. A time or a rate is converted only if the last word of name gives the target unit.
 func Add(message *usererr.Error, name, value string) *usererr.Error {
 	switch {
 	case groupedDigits.MatchString(value):

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// textByCode has the reasons whose codes are no plain words.
+// textByCode covers the codes that are not self-explanatory.
 var textByCode = map[string]string{
 	"no_bucket":          "a length that no bucket takes",
 	"needs_blocks":       "lack of KV cache",

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Table is a table of formatted cells. The first column names the rows, together with the columns of
-// words that follow it.
+// Table is a table of formatted cells. The first column and the text columns directly after it identify the rows, and
+// are repeated if the table has to be split.
 type Table struct {
 	Head []Cell
 	Rows [][]Cell // nil separates groups of rows
@@ -33,7 +33,7 @@ const (
 	Bad   = "bad"
 )
 
-// NewTable returns a table with these headers. A header that begins with < is that of a column of words.
+// NewTable returns a table with these headers. A leading < marks a text column, which has the style [Words].
 func NewTable(headers ...string) *Table {
 	t := new(Table)
 	for _, header := range headers {
@@ -72,7 +72,8 @@ func (t *Table) Write(w io.Writer) error {
 	return err
 }
 
-// Lines lays the table out within a width, if that is not 0. A table that is too wide is divided between its columns.
+// Lines lays the table out within a width; 0 means no limit. A table that cannot be made to fit is split into several
+// tables, each with some of the columns.
 func (t *Table) Lines(width int) (lines []string) {
 	layout := newTableLayout(t, cmp.Or(width, math.MaxInt32))
 	if layout.numColumns() == 0 {

@@ -14,8 +14,8 @@ import (
 // TextWidth returns the width of a text on a screen.
 func TextWidth(s string) int { return text.StringWidthWithoutEscSequences(s) }
 
-// tableLayout lays out a table's cells on a screen. Cells are never broken, except for long names and a last
-// column of words.
+// tableLayout lays out a table's cells on a screen. It may wrap headers, long row names and a final text column, but no
+// other cells.
 type tableLayout struct {
 	headerRows, rows   [][]Cell // headerRows has a row for each line of the header
 	width, gap         int
@@ -23,7 +23,7 @@ type tableLayout struct {
 	abbreviations      *strings.Replacer
 }
 
-// minGap is the space between columns, unless less of it saves dividing the table.
+// minGap is the space between columns, unless a single space avoids splitting the table.
 const minGap = 2
 
 // minProseWidth is the narrowest column in which words are wrapped. With less room, they go below their row.
@@ -78,8 +78,8 @@ func columnWidth(rows [][]Cell, column int) (width int) {
 	return width
 }
 
-// isProse reports whether a column is the last one and holds words. A short one with a header, such as
-// a yes or no, stays in its row like a number.
+// isProse reports whether a column is a final text column that may be wrapped. A narrow column with a header, such as
+// one of "yes" and "no", is not: its cells stay in their rows, as numbers do.
 func (l *tableLayout) isProse(column int) bool {
 	if column == 0 || column < l.numColumns()-1 {
 		return false
@@ -91,7 +91,7 @@ func (l *tableLayout) isProse(column int) bool {
 		})
 }
 
-// totalWidth returns the width of the whole table, if a last column of words gets at most maxProseWidth.
+// totalWidth returns the width of the whole table if the prose column gets at most maxProseWidth.
 func (l *tableLayout) totalWidth(gap, maxProseWidth int) int {
 	total := -gap
 	for i := range l.numColumns() {
@@ -104,7 +104,7 @@ func (l *tableLayout) totalWidth(gap, maxProseWidth int) int {
 	return total
 }
 
-// shrinkToFit makes the table narrower step by step, until it fits.
+// shrinkToFit narrows the table step by step, and stops as soon as it fits. It may remain too wide.
 func (l *tableLayout) shrinkToFit() {
 	maxProseWidth := minProseWidth
 	shortenRemarks := func() {
@@ -136,7 +136,7 @@ func (l *tableLayout) squeezeGap() {
 	}
 }
 
-// breakNames saves up to excess columns by continuing long names on further lines.
+// breakNames wraps long row names, aiming to narrow the first column by excess characters.
 func (l *tableLayout) breakNames(excess int) {
 	if l.headerRows == nil {
 		return
@@ -215,8 +215,8 @@ func (l *tableLayout) splitColumns() [][]int {
 	}))
 }
 
-// nameColumns returns the columns that name the rows, and their width: the first, and as many of the
-// columns of words after it as leave room for any other column.
+// nameColumns returns the columns that identify the rows, and their total width: the first column, and as many of the
+// text columns directly after it as fit.
 func (l *tableLayout) nameColumns() (columns []int, width int) {
 	columns, width = []int{0}, columnWidth(l.allRows(), 0)
 	var header []Cell
@@ -224,7 +224,7 @@ func (l *tableLayout) nameColumns() (columns []int, width int) {
 		header = l.headerRows[len(l.headerRows)-1]
 	}
 
-	// A column of words joins the names only if the widest later column, apart from prose, still fits beside them.
+	// A text column joins the names only if the widest later column, apart from prose, still fits beside them.
 	for i := 1; i < len(header)-1 && header[i].Style != ""; i++ {
 		newWidth := width + l.gap + columnWidth(l.allRows(), i)
 		widestOther := 0
@@ -257,7 +257,6 @@ func (l *tableLayout) packColumns(width int) [][]int {
 	return parts
 }
 
-// renderColumns returns the lines for some of the columns.
 func (l *tableLayout) renderColumns(columns []int) (lines []string) {
 	widths, endsInProse := make([]int, len(columns)), l.isProse(columns[len(columns)-1])
 	for k, i := range columns {
@@ -273,8 +272,7 @@ func (l *tableLayout) renderColumns(columns []int) (lines []string) {
 			case endsInProse && k == len(columns)-1:
 				line, below = l.addProse(line, row[i])
 			default:
-				line += l.pad(row[i], widths[k], i == 0 && !l.isNumbered) +
-					strings.Repeat(" ", l.gap)
+				line += l.pad(row[i], widths[k], i == 0 && !l.isNumbered) + strings.Repeat(" ", l.gap)
 			}
 		}
 
@@ -287,7 +285,7 @@ func (l *tableLayout) renderColumns(columns []int) (lines []string) {
 	return lines
 }
 
-// addProse ends a line with words, and returns the further lines that they need.
+// addProse appends a prose cell to a line. It returns that line and the continuation lines.
 func (l *tableLayout) addProse(line string, c Cell) (string, []string) {
 	indent := TextWidth(line)
 	if indent+TextWidth(c.Text) <= l.width {
@@ -297,9 +295,7 @@ func (l *tableLayout) addProse(line string, c Cell) (string, []string) {
 	// Wrap the text within its column if there is room for every word, and otherwise put it below the row.
 	room := l.width - indent
 	fitsBeside := room >= minProseWidth &&
-		!slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool {
-			return TextWidth(part) > room
-		})
+		!slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return TextWidth(part) > room })
 	if !fitsBeside {
 		indent = 2
 	}

@@ -11,7 +11,7 @@ import (
 // whole lines.
 type Writer struct {
 	Out   io.Writer
-	Width int // 0: no limit
+	Width int // 0 means no limit
 }
 
 // Fit returns a Writer as wide as the screen behind w.
@@ -32,8 +32,7 @@ func (w Writer) Write(text []byte) (int, error) {
 	for i, line := range lines {
 		if w.Width > 0 && TextWidth(line) > w.Width {
 			indent := line[:len(line)-len(strings.TrimLeft(line, " "))]
-			lines[i] = indent +
-				strings.Join(human.Wrap(line, w.Width-len(indent)-2), "\n  "+indent)
+			lines[i] = indent + strings.Join(human.Wrap(line, w.Width-len(indent)-2), "\n  "+indent)
 		}
 	}
 

@@ -7,7 +7,7 @@ import (
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// Quote writes a text as one word of a POSIX shell, which expands nothing in it.
+// Quote returns text as a single word in which a POSIX shell expands nothing.
 func Quote(text string) string {
 	if plainWord.MatchString(text) {
 		return text

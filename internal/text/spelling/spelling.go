@@ -1,4 +1,4 @@
-// Package spelling finds the names that a misspelt one may stand for.
+// Package spelling suggests corrections for misspelt names.
 package spelling
 
 import (
@@ -20,7 +20,7 @@ func Nearest(word string, names []string) []string {
 	return sorted
 }
 
-// Suggest suggests a correction for a misspelt name: a name that starts with it, or else the nearest
+// Suggest returns a correction for a misspelt name: a name that starts with it, or else the nearest
 // by edit distance. It returns "" if all letters would have to change, or more than two and more
 // than a third of them.
 func Suggest(misspelt string, names []string) string {

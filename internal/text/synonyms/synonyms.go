@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/spelling"
 )
 
-// Row pairs one of our names with other names for it, which spaces separate.
+// Row pairs one of our names with a space-separated list of its synonyms.
 type Row struct{ Ours, Theirs string }
 
 // Table lists rows in the order of preference.
@@ -135,8 +135,8 @@ func (t Table) Of(name string) (ourNames []string) {
 
 var separatorRemover = strings.NewReplacer("-", "", "_", "")
 
-// SuggestForTypo is [spelling.Suggest] for typing errors. A name that lacks several of the typed letters is another word,
-// as block-size is beside batch-size.
+// SuggestForTypo is like [spelling.Suggest], but ignores the names that lack two or more of the typed letters. Such a
+// name is a different word: batch-size is not a typo for block-size.
 func SuggestForTypo(typed string, names []string) string {
 	isOtherWord := func(name string) bool {
 		numMissing := 0

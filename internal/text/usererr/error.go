@@ -28,7 +28,7 @@ type Error struct {
 	place       string // stands before the statement, such as FILE:LINE:COLUMN
 	flagAtFault string
 	cause       error
-	// expectation describes what would have been right. A free sentence has none.
+	// expectation describes what would have been right. [New] leaves it empty.
 	expectation lazyPhrase
 	scope       nameScope
 }
@@ -36,13 +36,14 @@ type Error struct {
 // remedy is a sentence that says what to do.
 type remedy struct {
 	lazyPhrase
-	// isAdvice marks a remedy that only a command line can follow, by changing adviceKey if that is not "".
+	// isAdvice marks a remedy that only applies on a command line. adviceKey is the key that it changes, or "".
 	isAdvice  bool
 	adviceKey string
 }
 
-// New returns an error whose statement is a free sentence, without its capital and its full stop. The format is that
-// of [fmt.Errorf]. An error among the arguments contributes its statement in that position, and its remedies below.
+// New returns an error with a free-form statement, written without an initial capital or a full stop. The format is
+// that of [fmt.Errorf]. An error among the arguments contributes its statement in that position, and its remedies
+// below.
 func New(format string, args ...any) *Error {
 	wrapper := fmt.Errorf(format, args...)
 	e := &Error{statement: newPhrase(format, args), cause: errors.Unwrap(wrapper)}
@@ -52,7 +53,7 @@ func New(format string, args ...any) *Error {
 	return e
 }
 
-// Remedy adds a line that says what to do. It is a whole sentence, whose full stop is left out after a command.
+// Remedy adds a line that says what to do. Write a whole sentence, but omit the full stop if it ends in a command.
 func (e *Error) Remedy(format string, args ...any) *Error {
 	if false {
 		_ = fmt.Sprintf(format, args...) // lets go vet check the format
@@ -60,8 +61,8 @@ func (e *Error) Remedy(format string, args ...any) *Error {
 	return e.withRemedy(remedy{lazyPhrase: newPhrase(format, args)})
 }
 
-// Advise adds a remedy that only a command line can follow. A front end without flags offers its own control for
-// the configuration key, which may be "".
+// Advise adds a remedy that only applies on a command line. A front end without flags offers its own control for the
+// configuration key, which may be "".
 func (e *Error) Advise(key, format string, args ...any) *Error {
 	if false {
 		_ = fmt.Sprintf(format, args...) // lets go vet check the format
@@ -103,7 +104,7 @@ func (e *Error) Unwrap() error { return e.cause }
 // Flag returns the flag at fault, or "".
 func (e *Error) Flag() string { return e.flagAtFault }
 
-// Message returns e. Error types that are worded by an Error have a method of this name too, which [Of] uses.
+// Message returns e. Error types that take their text from an Error have this method too, and [Of] looks for it.
 func (e *Error) Message() *Error { return e }
 
 func (e *Error) Error() string {
@@ -128,7 +129,7 @@ func (e *Error) Remedies() (lines []string) {
 	return lines
 }
 
-// renderedRemedies returns all remedies, with the names that their settings have now.
+// renderedRemedies returns the remedies of the quoted errors and of e, with the settings' names filled in.
 func (e *Error) renderedRemedies() (remedies []remedy) {
 	for _, quoted := range e.statement.quotedErrors(e.scope) {
 		remedies = append(remedies, quoted.renderedRemedies()...)
@@ -140,7 +141,7 @@ func (e *Error) renderedRemedies() (remedies []remedy) {
 	return remedies
 }
 
-// Advice covers all remedies that [Error.Advise] added, and has the first of their keys.
+// Advice combines the remedies that [Error.Advise] added, with the first non-empty key among them.
 func (e *Error) Advice() (combined advice.Advice) {
 	for _, r := range e.renderedRemedies() {
 		if r.isAdvice {

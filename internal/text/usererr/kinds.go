@@ -33,7 +33,7 @@ func Invalid(subject, value, valid any) *Error {
 	return New("%v must be %v, but is %v", subject, valid, quotedValue(value)).setExpectation(subject, "%v", valid)
 }
 
-// A remedy lists up to maxListedNames in full, and otherwise the numNearestNames nearest.
+// A remedy lists all known names if there are at most maxListedNames, and otherwise the nearest numNearestNames.
 const (
 	maxListedNames  = 9
 	numNearestNames = 4
@@ -65,8 +65,8 @@ func Unknown(subject any, noun, name string, knownNames []string) *Error {
 	return e.Remedy("Use one of the %d known names, such as %s.", len(knownNames), nearest)
 }
 
-// suggestName returns the only name whose first word was typed, however short that is, or else a name of similar
-// spelling.
+// suggestName completes the typed text, however short, if it is the leading word or words of exactly one name.
+// Otherwise it returns a name of similar spelling, or "".
 func suggestName(typed string, knownNames []string) string {
 	var completions []string
 	for _, name := range knownNames {
@@ -82,7 +82,7 @@ func suggestName(typed string, knownNames []string) string {
 	return suggestion
 }
 
-// setExpectation records the flag at fault and what would have been right.
+// setExpectation records what would have been right, and the subject if it is a flag. It modifies e in place.
 func (e *Error) setExpectation(subject any, expectationFormat string, args ...any) *Error {
 	e.expectation = newPhrase(expectationFormat, args)
 	if text, _ := subject.(string); strings.HasPrefix(text, "--") {

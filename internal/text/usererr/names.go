@@ -8,14 +8,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
-// Key stands for a setting among the arguments of a message, by its full path, such as "arrival.users".
+// Key refers to a setting by its full path, such as "arrival.users". As an argument of a message, it is replaced by the
+// setting's [Name].
 type Key string
 
-// This stands for the setting at fault, which [Error.ForSetting] names.
+// This is the placeholder for the setting at fault, which [Error.ForSetting] supplies.
 const This Key = ""
 
-// Sibling stands for a setting by a path that starts where that of the setting at fault does. It suits a section
-// that validates itself without knowing its own path.
+// Sibling refers to a setting by a path relative to the section that reports the error. It suits a section that
+// validates itself without knowing its own path.
 type Sibling string
 
 // settingRef is a [Key] or a [Sibling].
@@ -35,7 +36,7 @@ func (s Sibling) path(scope nameScope) string {
 	return string(s)
 }
 
-// Assignment stands for the words that give a setting a value, such as "--engine sglang" or "--set trace.spread=0".
+// Assignment is a message argument that shows how to set a value, such as "--engine sglang" or "--set trace.spread=0".
 type Assignment struct {
 	setting settingRef
 	value   any
@@ -81,7 +82,8 @@ type nameScope struct {
 	keyInPool   func(commonKey string) string
 }
 
-// overridingKey returns the key from which the pool at fault, if there is one, takes the value of a common key.
+// overridingKey maps a key common to all pools to the key that supplies its value in the pool at fault. Without such a
+// pool, the key is unchanged.
 func (s nameScope) overridingKey(commonKey string) string {
 	if s.keyInPool == nil {
 		return commonKey

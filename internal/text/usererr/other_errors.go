@@ -13,8 +13,8 @@ type wordedError interface {
 	Message() *Error
 }
 
-// Of returns any error but nil as a statement with remedies, and with err as its cause. A prefix that [fmt.Errorf]
-// has put before an [Error] becomes a part of the statement. Other errors have their whole text as their statement.
+// Of converts a non-nil error to an Error with err as its cause. A prefix that [fmt.Errorf] has put before an [Error]
+// becomes a part of the statement. Other errors have their whole text as their statement.
 func Of(err error) *Error {
 	if worded, ok := errors.AsType[wordedError](err); ok && worded.Message() != nil {
 		message := worded.Message()

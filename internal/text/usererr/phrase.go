@@ -12,7 +12,8 @@ type lazyPhrase struct {
 	args   []any
 }
 
-// A statement tells where the other settings were given. A remedy does not repeat that.
+// Values of render's showsPlaces. A statement shows where the user gave each setting other than the one at fault. A
+// remedy does not repeat these places.
 const (
 	withPlaces    = true
 	withoutPlaces = false
@@ -21,7 +22,8 @@ const (
 // wrapVerbs turns the verb of fmt.Errorf into one that fmt.Sprintf knows.
 var wrapVerbs = strings.NewReplacer("%%", "%%", "%w", "%v")
 
-// newPhrase prints a format at once if it can, because a reader may reuse the buffers of the arguments.
+// newPhrase renders the phrase at once unless it may mention settings, because the caller may reuse the buffers of the
+// arguments.
 func newPhrase(format string, args []any) lazyPhrase {
 	p := lazyPhrase{wrapVerbs.Replace(format), slices.Clone(args)}
 	awaitsNames := false
@@ -95,10 +97,10 @@ func (p lazyPhrase) quotedErrors(s nameScope) (quoted []*Error) {
 	return quoted
 }
 
-// String gives the settings their paths as names.
+// String renders the phrase with each setting shown as its path.
 func (p lazyPhrase) String() string { return p.render(nameScope{}, withoutPlaces) }
 
-// String gives the setting its path as its name.
+// String renders the assignment as PATH=VALUE.
 func (a Assignment) String() string { return lazyPhrase{"%s", []any{a}}.String() }
 
 // Words returns a part of a message that may mention settings, such as the subject of an error. As the value of

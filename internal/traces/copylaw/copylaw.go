@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Check requires that a copy by itself has as many hits as the trace, and returns those.
+// Check fails the test unless a copy of the trace, taken alone, has as many prefix hits as the original. It returns the
+// original's hit tokens.
 func Check(t *testing.T, original trace.Trace) (hitTokens int) {
 	t.Helper()
 	originalTasks, err := tasks.All(original)

@@ -17,23 +17,23 @@ const (
 	cachedTolerance = 0.01
 )
 
-// sampledCall is one generated call. The fit turns the first three fields into the last three.
+// sampledCall is one generated call. The fit turns its random draws into its token counts.
 type sampledCall struct {
-	followUpDraw                  float32 // uniform; the call continues a conversation if this is below the probability of a successor
+	// followUpDraw is uniform. The call continues a conversation if the draw is below the probability of a successor.
+	followUpDraw                  float32
 	relativeAdded, relativeOutput float32 // lognormal with a mean of 1
 	pauseMs                       float32 // after the call
 
 	inputTokens, outputTokens int32
-	reusedTokens              int32 // tokens of the previous prompt; −1 for the first call of a conversation
+	reusedTokens              int32 // taken from the previous prompt; −1 for the first call of a conversation
 }
 
-// callSample is a sequence of calls, in which those of a conversation stand together.
+// callSample is a sequence of calls, in which the calls of each conversation are adjacent.
 type callSample struct {
 	*Traffic
 	calls            []sampledCall
 	numConversations int
-	// systemBlocks, if set, holds the whole blocks of the system prompt, which the prompts then do not repeat in
-	// memory.
+	// systemBlocks, if set, holds the full blocks of the system prompt, so that the prompts share one copy in memory.
 	systemBlocks *token.Seq
 }
 
@@ -51,8 +51,8 @@ func (t *Traffic) drawSample(numCalls int, seed uint64) (*callSample, error) {
 	return s, err
 }
 
-// drawUntilFit draws anew if the fit fails. Conversations join and part in whole steps, so about one draw in a
-// hundred has no fit although the means are possible.
+// drawUntilFit retries with new random streams if the fit fails. The fit moves in discrete steps as conversations merge
+// and split, so about one draw in a hundred has no fit although the means are possible.
 func (t *Traffic) drawUntilFit(numCalls int, seed uint64) (*callSample, error) {
 	const attempts = 6
 	s, err := t.drawOnce(numCalls, seed, "assumed.")
@@ -62,8 +62,8 @@ func (t *Traffic) drawUntilFit(numCalls int, seed uint64) (*callSample, error) {
 	return s, err
 }
 
-// drawOnce draws from the random streams whose names have a prefix. In a steady load, more calls begin with the
-// same draws.
+// drawOnce draws and fits a sample, using the random streams whose names start with prefix. Except in a job, a larger
+// sample begins with the same draws as a smaller one.
 func (t *Traffic) drawOnce(numCalls int, seed uint64, prefix string) (*callSample, error) {
 	stream := func(purpose string) *arrival.Rand { return arrival.NewRand(seed, prefix+purpose) }
 	followUpRand := stream("follows")
@@ -93,10 +93,9 @@ func (t *Traffic) drawOnce(numCalls int, seed uint64, prefix string) (*callSampl
 	return s, cmp.Or(s.fitOutputs(), s.fitPrompts())
 }
 
-// maxFitSteps limits the corrections of a fit. Most need fewer than ten.
+// maxFitSteps limits the iterations of a fit. Most fits need fewer than ten.
 const maxFitSteps = 60
 
-// hasConverged reports whether a fit can stop at a relative error.
 func hasConverged(relativeError float64) bool { return math.Abs(relativeError) < 0.001 }
 
 // fitOutputs scales the output lengths until they have the requested mean.
@@ -126,8 +125,8 @@ func scaledLength(scale float64, draw float32, maxLength int) int {
 	return int(max(1, min(math.Round(scale*float64(draw)), float64(maxLength))))
 }
 
-// fitPrompts finds the probability of a successor and the tokens that a call adds, with which the
-// prompts have their mean and their cached fraction.
+// fitPrompts adjusts the probability that a call has a successor, and the tokens that a call adds, until the prompts
+// have the requested mean and cached fraction.
 func (s *callSample) fitPrompts() error {
 	wantedMean := s.Input - float64(s.SystemPrompt)
 	wantedRepeated := s.repeatedFraction()
@@ -162,7 +161,7 @@ func (s *callSample) fitPrompts() error {
 	return s.unreachableMeanError("input", s.Input)
 }
 
-// addsFewTokens reports whether a call adds less than two blocks to its conversation.
+// addsFewTokens reports whether the average call adds less than two blocks to its conversation.
 func (t *Traffic) addsFewTokens() bool {
 	return (t.Input-float64(t.SystemPrompt))*(1-t.repeatedFraction()) < float64(2*t.blockSize())
 }
@@ -170,8 +169,7 @@ func (t *Traffic) addsFewTokens() bool {
 func (s *callSample) unreachableMeanError(key string, mean float64) error {
 	maxPrompt, maxOutput := s.maxLengths()
 	spread := usererr.Sibling("spread")
-	message := usererr.New("%s cannot have a mean of %.7g tokens with a %s of %v",
-		usererr.This, mean, spread, s.Spread).
+	message := usererr.New("%s cannot have a mean of %.7g tokens with a %s of %v", usererr.This, mean, spread, s.Spread).
 		Because("prompts end at %d tokens and outputs at %d", maxPrompt, maxOutput).
 		Remedy("Let the lengths vary less, as with %s, or allow a longer context.", spread.To(0))
 	return invalid.Setting(key, mean, message)
@@ -183,7 +181,7 @@ func (s *callSample) unreachableMeanError(key string, mean float64) error {
 func (s *callSample) formConversations(successorProbability, scale float64) (mean, repeatedFraction float64) {
 	maxPrompt, _ := s.maxLengths()
 	blockSize, system := s.blockSize(), s.SystemPrompt
-	maxTurns := int(3*s.meanTurns()) + 1 // so that the warm-up sees the longest
+	maxTurns := int(3*s.meanTurns()) + 1 // so that the warm-up covers the longest conversation
 	if s.Spread == 0 {
 		maxTurns *= 2
 	}

@@ -8,10 +8,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// DrawCache holds the traffic that the runs of one study have drawn last, which does not depend on their fleets. A run
+// DrawCache holds the most recent draws of the runs of one study, since the traffic does not depend on the fleet. A run
 // gets the same calls with or without the cache. Goroutines may share it, and a nil DrawCache stores nothing.
 type DrawCache struct {
-	// MostBytes, unless it is 0, limits [DrawCache.Bytes]. The latest draw stays even so, since its run holds it anyway.
+	// MostBytes limits [DrawCache.Bytes]; 0 means no limit. The latest draw is never evicted, since its run holds it
+	// anyway.
 	MostBytes float64
 
 	mu      sync.Mutex
@@ -28,17 +29,17 @@ type cachedDraw struct {
 	value any // a function that returns the draw
 }
 
-// drawKey holds all that decides a draw.
+// drawKey holds the inputs that determine a draw.
 type drawKey struct {
 	traffic  Traffic
 	numCalls int
 	seed     uint64
-	// isLoop marks the trace of a closed loop, as opposed to its sample. hasUsers says that it has pauses.
+	// isLoop marks the trace of a closed loop, as opposed to its sample. hasUsers says that the loop has pauses.
 	isLoop, hasUsers bool
 }
 
-// sampleKey returns the key of a sample. It holds all of t except what a run notes there, so a new setting becomes part
-// of the key automatically.
+// sampleKey copies t into a key and clears the per-run fields, which do not affect a draw. A new setting thus becomes
+// part of the key automatically.
 func sampleKey(t Traffic, numCalls int, seed uint64) drawKey {
 	t.TurnS = 0
 	t.MayRunBriefly = false
@@ -90,7 +91,7 @@ func memoize[T any](d *DrawCache, key drawKey, bytes float64, draw func() (T, er
 	return d.getOrAdd(cachedDraw{key, bytes, sync.OnceValues(draw)}).(func() (T, error))()
 }
 
-// cachedSample is [Traffic.drawUntilFit] by way of t.Draws. Other runs may share the calls of the result.
+// cachedSample is [Traffic.drawUntilFit], cached in t.Draws. Other runs may share the calls of the result.
 func (t *Traffic) cachedSample(numCalls int, seed uint64) (*callSample, error) {
 	const callBytes = 28
 	key := sampleKey(*t, numCalls, seed)

@@ -15,15 +15,16 @@ import (
 // IsJob reports whether the traffic is a batch job, whose requests are all there from the start.
 func IsJob(arrivals *workload.Settings) bool { return arrivals.Process == "burst" }
 
-// DefaultsToFixedLengths reports whether the lengths are equal unless the user gives a spread. That is so in a batch
-// job and in a closed loop that a number of requests ends, as vllm bench serve has it with --num-prompts and
+// DefaultsToFixedLengths reports whether the lengths are equal unless the user gives a spread. They are in a batch job,
+// and in a closed loop that ends after a number of requests, like vllm bench serve with --num-prompts and
 // --max-concurrency.
 func DefaultsToFixedLengths(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) bool {
 	return IsJob(arrivals) || isCountedLoop(arrivals, w, limits)
 }
 
-// IsBenchmark reports whether all requests of such a closed loop are drawn and measured, because a warm-up could use
-// them up. More than a run can draw are measured as a steady load.
+// IsBenchmark reports whether the load is a closed loop that ends after a number of requests, all of which are drawn
+// and measured, because a warm-up could use them up. A loop with more than [maxCalls] requests is measured as a steady
+// load instead.
 func IsBenchmark(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) bool {
 	return isCountedLoop(arrivals, w, limits) && *limits.Requests <= maxCalls
 }
@@ -38,7 +39,7 @@ func HasClients(arrivals *workload.Settings) bool {
 	return withoutPauses(arrivals) && arrivals.Rate == nil
 }
 
-// checkJob rejects a batch job whose size is not given by the limit on requests alone.
+// checkJob requires a batch job to have a valid limits.requests as its size, and no arrival.scale.
 func checkJob(arrivals *workload.Settings, limits workload.Limits) error {
 	var problems setting.Problems
 	calls := *cmp.Or(limits.Requests, new(0))
@@ -64,7 +65,7 @@ func (t *Traffic) AsJob() {
 	t.SystemPrompt = max(t.SystemPrompt, int(t.Cached*t.Prompt()))
 }
 
-// Job returns the calls of a batch job or a benchmark. An open spread of t may be lowered.
+// Job returns the calls of a batch job or a benchmark. If t.OpenSpread is set, it may lower t.Spread.
 func (t *Traffic) Job(numCalls int, seed uint64) (trace.Trace, error) {
 	t.jobCalls = numCalls
 	defer func() { t.jobCalls = 0 }()

@@ -32,7 +32,7 @@ func (t *Traffic) minWindowS(arrivals *workload.Settings, rate float64) float64 
 	return min(usualWindowS, t.ampleWindowS(arrivals, rate))
 }
 
-// ampleWindowS returns the time that holds both many conversations end to end and many calls.
+// ampleWindowS returns a window that is long enough for many conversations in a row, and for many calls.
 func (t *Traffic) ampleWindowS(arrivals *workload.Settings, rate float64) float64 {
 	const (
 		manyConversations = 300
@@ -59,7 +59,7 @@ const (
 // MinClosedLoopCalls returns the fewest calls for which a closed loop is measured.
 func MinClosedLoopCalls(slots float64) int { return int(max(minTurns*slots, minSlowCalls)) }
 
-// usersWarmUpS is the warm-up that a population chooses for itself, which is one idle cap.
+// usersWarmUpS is the default warm-up of a population of users, which equals the default cap on idle time.
 const usersWarmUpS = 300
 
 // maxCalls limits a run, whose calls are all drawn before it starts.
@@ -94,9 +94,7 @@ func CheckLoad(arrivals *workload.Settings, limits workload.Limits) error {
 	case process == nil && arrivals.Mode != workload.ModeConcurrency:
 		noLoad := usererr.Missing("load").
 			Remedy("Add the requests per second, the users or the parallel requests: %s, %s or %s.",
-				usererr.This.To(2),
-				usererr.Sibling("users").To(50),
-				usererr.Sibling("concurrency").To(16))
+				usererr.This.To(2), usererr.Sibling("users").To(50), usererr.Sibling("concurrency").To(16))
 		problems.Add(invalid.Setting("rate", "not set", noLoad))
 	}
 	return invalid.InSection("arrival", problems.Err())
@@ -107,7 +105,7 @@ func withoutPauses(arrivals *workload.Settings) bool {
 	return arrivals.Mode == workload.ModeConcurrency && arrivals.Users == nil
 }
 
-// Sample returns calls without times. It stands for the traffic where the load is not known yet.
+// Sample returns calls without start times, to represent the traffic while the load is not known yet.
 func (t *Traffic) Sample(seed uint64) (trace.Trace, error) {
 	s, err := t.drawSample(t.sampleSize(minCalls), seed)
 	if err != nil {
@@ -122,10 +120,11 @@ func (t *Traffic) sampleSize(calls float64) int {
 	return int(math.Ceil(max(calls, minCalls, minConversations*t.meanTurns())))
 }
 
-// Load returns the trace of a run with the valid arrival settings a. It changes a and window into those that play and
-// measure this trace; what the user has set of the window stays. With keepAllTurns, no conversation is cut short at the
-// end. An open spread of t may be lowered.
-func (t *Traffic) Load(arrivals *workload.Settings, window *metrics.Window, seed uint64, keepAllTurns bool) (trace.Trace, error) {
+// Load returns the trace of a run with the given arrival settings, which must be valid. It rewrites arrivals and window
+// into the settings that replay and measure this trace, but keeps the fields of window that the user has set. With
+// keepAllTurns, no conversation is cut short at the end. If t.OpenSpread is set, it may lower t.Spread.
+func (t *Traffic) Load(arrivals *workload.Settings, window *metrics.Window,
+	seed uint64, keepAllTurns bool) (trace.Trace, error) {
 	scale := *cmp.Or(arrivals.Scale, new(1.0))
 	if arrivals.Rate != nil {
 		return t.loadAtRate(*arrivals.Rate*scale, arrivals, window, seed, keepAllTurns)
@@ -152,27 +151,24 @@ func (t *Traffic) Load(arrivals *workload.Settings, window *metrics.Window, seed
 	case arrivals.Users != nil: // a population chooses its own warm-up
 		window.Seconds = cmp.Or(window.Seconds, &windowS)
 	default:
-		// Slots send more than their fleet can serve in a usual time, so their calls take longer.
+		// The slots may saturate the fleet, so allow for calls that take longer than the estimate.
 		const slowdown = 4
 		const rampFactor = 2 // the slots open in the first half of the warm-up
-		profile.DurationS = new(fillWindow(
-			window, max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
+		profile.DurationS = new(fillWindow(window,
+			max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
 	}
 	arrivals.Profile = &profile
 	t.isStaggered = t.RampMs(arrivals, window) > 0
 
-	const maxLoopCalls = 50_000 // they stay in memory
+	const maxLoopCalls = 50_000 // a loop's calls stay in memory
 	loopTrace, err := t.closedLoopTrace(
-		t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)),
-		seed,
-		arrivals.Users != nil,
-	)
+		t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)), seed, arrivals.Users != nil)
 	return loopTrace, invalid.InSection("trace", err)
 }
 
 // RampMs returns the time over which the slots of a timed closed loop open, or 0 for any other load. Slots that open
-// together stay in step if their answers are equally long. a and w are as [Traffic.Load] has left them. A warm-up
-// that counts tasks could end before the last slot has opened, so it gets no ramp.
+// together stay in step if their answers are equally long. The arguments must be as [Traffic.Load] has left them. A
+// warm-up that counts tasks could end before the last slot has opened, so it gets no ramp.
 func (t *Traffic) RampMs(arrivals *workload.Settings, w *metrics.Window) float64 {
 	warmUp := cmp.Or(w.WarmUp, &metrics.WarmUp{})
 	switch {
@@ -239,8 +235,8 @@ func (t *Traffic) fillWindowAtRate(w *metrics.Window, arrivals *workload.Setting
 		math.Ceil(max(t.minWindowS(arrivals, rate), minCalls/rate)))
 }
 
-// warmUpConversationS returns the time of a conversation from which the warm-up at a rate follows. That warm-up takes at
-// least a fifth of the shortest window, which lets the batches of short calls fill.
+// warmUpConversationS returns the duration of a conversation that sizes the warm-up at a rate. It is raised so that the
+// warm-up takes at least a fifth of the shortest window, which lets the batches of short calls fill.
 func (t *Traffic) warmUpConversationS(arrivals *workload.Settings, rate float64) float64 {
 	minWarmUpS := t.minWindowS(arrivals, rate) / 5
 	return max(minWarmUpS/warmUpConversations, t.conversationS(arrivals))
@@ -255,8 +251,9 @@ func (t *Traffic) conversationS(arrivals *workload.Settings) float64 {
 	return t.meanTurns() * turnS
 }
 
-// WarmUpWithin returns a warm-up of 0 s if the default one at a rate would take over a quarter of a limited number of
-// requests, since mostly the end of the run would be measured. Otherwise, and if the run never reaches the limit, it returns nil.
+// WarmUpWithin returns a warm-up of 0 s if the default warm-up at a rate would use over a quarter of limits.Requests,
+// since mostly the end of the run would then be measured. Otherwise, and if the run never reaches the limit, it returns
+// nil.
 func (t *Traffic) WarmUpWithin(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) *metrics.WarmUp {
 	if arrivals.Rate == nil || limits.Requests == nil {
 		return nil
@@ -270,7 +267,6 @@ func (t *Traffic) WarmUpWithin(arrivals *workload.Settings, w metrics.Window, li
 	return &metrics.WarmUp{Seconds: new(0.0)}
 }
 
-// truncate keeps the first calls of a sample.
 func (s *callSample) truncate(numCalls int) {
 	for _, c := range s.calls[numCalls:] {
 		if c.reusedTokens < 0 {
@@ -280,8 +276,8 @@ func (s *callSample) truncate(numCalls int) {
 	s.calls = s.calls[:numCalls]
 }
 
-// drawStartTimes draws the arrivals of the conversations. It stretches those of the warm-up and those of the
-// window, so that each has the requested mean rate of calls even with bursts.
+// drawStartTimes draws the arrivals of the conversations. It rescales the times in the warm-up and in the window
+// separately, so that each period has the requested mean rate of calls even with bursts.
 func (s *callSample) drawStartTimes(
 	settings *arrival.ProcessSettings, warmUpS, endS float64, seed uint64,
 ) ([]float64, error) {
@@ -296,7 +292,7 @@ func (s *callSample) drawStartTimes(
 		startsMs[i] = times.Next()
 	}
 
-	// Count the conversations that supply the warm-up's part of the calls.
+	// The warm-up gets calls in proportion to its duration.
 	numInWarmUp := 0
 	for _, c := range s.calls[:int(float64(len(s.calls))*warmUpS/endS)] {
 		if c.reusedTokens < 0 {
@@ -330,7 +326,7 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 		load.Assumed.OutputRange = t.outputRange
 	}
 
-	if load.WindowS != nil { // else only the repeats tell a run of fixed duration from a job
+	if load.WindowS != nil { // without a window, only Repeats distinguishes a run of fixed duration from a job
 		load.Repeats = nil
 	}
 
@@ -359,9 +355,9 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 	}
 }
 
-// ExplainShortfall gives the cause if a whole run at a rate has not built up its load, which is never a short
-// trace. A long queue holds the conversations up, so that they send fewer calls: that fleet is overloaded.
-// Otherwise its calls take far longer than the warm-up allows for.
+// ExplainShortfall states why a complete run at a rate has not reached its load. With generated traffic, the cause is
+// never a short trace. Either the fleet is overloaded, and its long queue delays the conversations so that they send
+// fewer calls, or the calls take far longer than the warm-up allows for.
 func ExplainShortfall(summary *metrics.Summary) {
 	load := summary.Load
 	if load.Reached || load.Level == 0 || load.Rate == nil {
@@ -374,7 +370,7 @@ func ExplainShortfall(summary *metrics.Summary) {
 		100*load.Level,
 		advice.On("metrics.warm_up.seconds", "raise metrics.warm_up.seconds"))
 
-	// Either cause replaces the driver's, which blames the trace.
+	// Either cause replaces the driver's finding, which blames the trace.
 	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool {
 		return f.Code == slowFindings[0].Code
 	})
@@ -393,12 +389,10 @@ func ExplainShortfall(summary *metrics.Summary) {
 // SpreadAdvice ends a finding about the longest prompts of assumed traffic.
 var SpreadAdvice = advice.On("trace.spread", "If your lengths vary less, say so, as with --set trace.spread=0.3.")
 
-// missesSLOInTail reports whether a run that keeps up with its load misses its target, with a TTFT that is in time
-// for most requests and late for some.
+// missesSLOInTail reports whether a run that is not saturated misses its SLO, with a median TTFT below the limit and a
+// p99 above it.
 func missesSLOInTail(s *metrics.Summary) bool {
-	if s.Goodput == nil ||
-		s.Goodput.SLA.TTFTMs == nil ||
-		*cmp.Or(s.Saturation.State, new(false)) {
+	if s.Goodput == nil || s.Goodput.SLA.TTFTMs == nil || *cmp.Or(s.Saturation.State, new(false)) {
 		return false
 	}
 	target := &s.Goodput.SLA

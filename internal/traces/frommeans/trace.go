@@ -16,10 +16,11 @@ import (
 
 // callTiming says when the calls of a sample are sent.
 type callTiming struct {
-	startsMs      []float64 // start times of the conversations; nil: they have no times
+	startsMs      []float64 // start times of the conversations, or nil if they are untimed
 	hasPauses     bool      // between the calls of a conversation
 	hasFinalPause bool      // a pause follows the last call too, as for a user who starts anew
-	// untilMs drops the calls that could not start before it, even on a fleet that takes no time.
+	// untilMs is the cutoff: a later turn is dropped if it would start after this time even on an infinitely fast
+	// fleet.
 	untilMs float64
 }
 
@@ -41,7 +42,7 @@ func (s *callSample) conversations(timing *callTiming) iter.Seq2[int, []sampledC
 	}
 }
 
-// sentCalls returns the calls of conversation n that are not dropped.
+// sentCalls returns the calls of conversation n without the turns that t.untilMs cuts off.
 func (t *callTiming) sentCalls(n int, calls []sampledCall) []sampledCall {
 	if t.startsMs == nil || !t.hasPauses {
 		return calls
@@ -57,10 +58,9 @@ func (t *callTiming) sentCalls(n int, calls []sampledCall) []sampledCall {
 	return calls
 }
 
-// toTrace returns the sample as a trace. It builds each task when a pass reaches it.
+// toTrace returns a trace that builds each task when it is read. It also sets s.promptRange and s.outputRange.
 func (s *callSample) toTrace(timing callTiming) trace.Trace {
-	digest := sha256.Sum256(fmt.Append(
-		nil, s.Input, s.Output, s.Cached, s.Spread, s.PauseS, s.SystemPrompt))
+	digest := sha256.Sum256(fmt.Append(nil, s.Input, s.Output, s.Cached, s.Spread, s.PauseS, s.SystemPrompt))
 	if s.Images > 0 {
 		digest = sha256.Sum256(fmt.Append(digest[:], s.Images, s.ImageTokens))
 	}
@@ -109,7 +109,7 @@ func widenRange(bounds *[2]int, tokens int32) {
 	*bounds = [2]int{min(bounds[0], int(tokens)), max(bounds[1], int(tokens))}
 }
 
-// sampleSource builds the tasks of a sample. The blocks of the system prompt have the ids from 1.
+// sampleSource builds the tasks of a sample. The blocks of the system prompt have the ids 1, 2, 3, …
 type sampleSource struct {
 	*callSample
 	timing      *callTiming
@@ -189,7 +189,6 @@ func (s *sampleSource) pauseMs(c sampledCall) float64 {
 	return arrival.Micros(float64(c.pauseMs))
 }
 
-// firstPrompt returns the tokens with which a conversation begins.
 func (s *sampleSource) firstPrompt(tokens int) *token.Seq {
 	if shared := s.systemBlocks.Len(); 0 < shared && shared < tokens {
 		return s.systemBlocks.Extend(shared, s.newTokens(tokens-shared, 0))

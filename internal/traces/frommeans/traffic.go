@@ -1,8 +1,8 @@
 // Package frommeans makes traffic from the means that a server's metrics give, for people without a log.
 //
-// Lengths are lognormal. Prompts share tokens as conversations do: a call may have a successor, which
-// repeats its prompt and adds to it. The probability of that and the scales of the lengths are fitted
-// to the drawn calls, so that these have the requested means although they are cut at a limit.
+// Lengths are lognormal. Prompts share tokens as conversations do: a call may have a successor, which repeats its
+// prompt and adds to it. The probability of a successor and the scales of the lengths are fitted to the drawn calls, so
+// that the calls have the requested means although their lengths are capped.
 package frommeans
 
 import (
@@ -30,8 +30,9 @@ const (
 	DefaultPauseS = 30.0
 )
 
-// BurstCV is the coefficient of variation of gamma gaps that stands for bursts. It costs a third of the capacity, which is
-// more than the conversations of Mooncake and of Azure 2023 do. A trace's own coefficient does not carry over to independent gaps.
+// BurstCV is the coefficient of variation of the gamma-distributed gaps that model bursty arrivals. Such bursts cost a
+// third of the capacity, which is more than the bursts in the conversation traces of Mooncake and Azure 2023 cost. The
+// coefficient that is measured on a trace does not carry over to independent gaps.
 const BurstCV = 2
 
 // Limits of the settings.
@@ -57,11 +58,11 @@ type Traffic struct {
 	Images, ImageTokens int
 
 	SystemPrompt int // tokens with which all prompts start; they count towards Cached
-	Context      int // maximum tokens of a prompt and its answer; 0: no limit
+	Context      int // maximum tokens of a prompt and its answer, or 0 for no limit
 
-	// OpenSpread says that nobody chose Spread, so a draw lowers it if the context leaves it no room.
+	// OpenSpread says that the user has not set Spread, so a draw may lower it if the context is too short.
 	OpenSpread bool
-	// MayRunBriefly says that no limit, fault or autoscaler counts on the usual length of a run, so that one of short
+	// MayRunBriefly says that no limit, fault or autoscaler depends on the usual length of a run, so a run of short
 	// requests may end sooner.
 	MayRunBriefly bool
 	// TurnS is the simulated time from one call of a closed loop's slot to its next, or 0 if that is not known.
@@ -84,18 +85,10 @@ func (t *Traffic) Validate() error {
 	problems.Check(t.Input >= 1 && t.Input <= maxTokens, "input", t.Input, tokens)
 	problems.Check(t.Output >= 1 && t.Output <= maxTokens, "output", t.Output, tokens)
 	problems.Add(t.checkCachedFraction())
-	problems.Check(
-		t.Spread >= 0 && t.Spread <= maxSpread,
-		"spread",
-		t.Spread,
-		fmt.Sprintf("a coefficient of variation from 0 to %d", maxSpread),
-	)
-	problems.Check(
-		t.PauseS >= 0 && t.PauseS <= maxPauseS,
-		"pause_s",
-		t.PauseS,
-		fmt.Sprintf("from 0 to %d seconds", maxPauseS),
-	)
+	problems.Check(t.Spread >= 0 && t.Spread <= maxSpread, "spread", t.Spread,
+		fmt.Sprintf("a coefficient of variation from 0 to %d", maxSpread))
+	problems.Check(t.PauseS >= 0 && t.PauseS <= maxPauseS, "pause_s", t.PauseS,
+		fmt.Sprintf("from 0 to %d seconds", maxPauseS))
 	if problems.Err() != nil {
 		return problems.Err()
 	}
@@ -103,13 +96,13 @@ func (t *Traffic) Validate() error {
 	return t.checkLengthsAgree()
 }
 
-// checkCachedFraction rejects a value out of range, and recognizes a percentage without its sign.
+// checkCachedFraction rejects a value out of range, with a hint if it looks like a percentage without the % sign.
 func (t *Traffic) checkCachedFraction() error {
 	if t.Cached >= 0 && t.Cached <= maxCached {
 		return nil
 	}
 
-	// A smaller number may have had its sign, as 120% has become 1.2 by now.
+	// A smaller number may have been written with a % sign, since parsing has already turned 120% into 1.2.
 	const minBarePercentage = 10
 	var displayValue any = t.Cached
 	if t.Cached > 0 && t.Cached < minBarePercentage {
@@ -154,10 +147,7 @@ func (t *Traffic) checkLengthsAgree() error {
 	case t.Context > 0 && t.Input+t.Output > float64(t.Context):
 		tooLong := usererr.New("%s and %s add up to %s tokens (%s + %s), but the context length is %s",
 			usererr.This, usererr.Sibling("output"),
-			human.Count(t.Input+t.Output),
-			human.Count(t.Input),
-			human.Count(t.Output),
-			human.Count(float64(t.Context))).
+			human.Count(t.Input+t.Output), human.Count(t.Input), human.Count(t.Output), human.Count(float64(t.Context))).
 			Remedy("Shorten them, or choose a model with a longer context. If you have lowered %s, raise it.",
 				usererr.Key("engine.max_model_len"))
 		return invalid.Setting("input", t.Input, tooLong)
@@ -165,7 +155,7 @@ func (t *Traffic) checkLengthsAgree() error {
 	return nil
 }
 
-// blockSize returns the tokens for which one id stands: few enough for the caches of short prompts.
+// blockSize returns the tokens per block id. Short prompts need small blocks to get their cache hits.
 func (t *Traffic) blockSize() int {
 	if t.Input < 4000 {
 		return 16
@@ -193,7 +183,7 @@ func longestLength(mean, factor float64, shortest int) int {
 	return int(factor * mean)
 }
 
-// repeatedFraction returns the fraction of the tokens behind the system prompt that conversations repeat.
+// repeatedFraction returns the fraction of the tokens after the system prompt that conversations repeat.
 func (t *Traffic) repeatedFraction() float64 {
 	system := float64(t.SystemPrompt)
 	tokens := float64(t.Cached*t.Prompt()) - system
@@ -206,11 +196,12 @@ func (t *Traffic) repeatedFraction() float64 {
 // meanTurns returns about how many calls a conversation has.
 func (t *Traffic) meanTurns() float64 { return 1 / (1 - t.repeatedFraction()) }
 
-// callS returns a usual time of a call, from which only the lengths of a run follow: 40 tokens of an
-// answer and 10,000 of a prompt in a second.
+// callS roughly estimates the duration of a call, at 40 output tokens and 10,000 prompt tokens per second. It serves to
+// choose and check the warm-up and the window of a run, and is never a simulated latency.
 func (t *Traffic) callS() float64 { return t.Output/40 + t.Prompt()/10_000 }
 
-// Finding states the assumptions of a run in which the fleet reused a fraction of the prompts' tokens.
+// Finding states the assumptions of a run. reusedFraction is the fraction of the prompts' tokens that the fleet reused,
+// or NaN if unknown.
 func (t *Traffic) Finding(arrivals *workload.Settings, reusedFraction float64) metrics.Finding {
 	lengths := "Lengths vary as much as their mean"
 	if t.Spread == 0 {

@@ -16,8 +16,8 @@ func (t *Traffic) WarmUpS(arrivals *workload.Settings) float64 {
 	return math.Ceil(warmUpConversations * t.warmUpConversationS(arrivals, rate))
 }
 
-// QuickWindowS returns the measured window of a benchmark on real servers whose length nobody chose. That is
-// five minutes, or as much more as slow traffic needs to show a steady load.
+// QuickWindowS returns the default measurement window of a benchmark on real servers: five minutes, or longer if slow
+// traffic needs more time to show a steady load.
 func (t *Traffic) QuickWindowS(arrivals *workload.Settings) float64 {
 	const (
 		minConversationsPerSlot = 4

@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// arrivalCounts returns the arrivals in each step of each server: the finished requests plus the growth of the open
-// ones. This recovers the demand on an overloaded server. Gauges and counters are not read at one instant, so a
-// negative count is taken from the next steps.
+// arrivalCounts returns the arrivals in each step of each server: the finished requests plus the growth of the running
+// and waiting ones. This recovers the demand on an overloaded server. Gauges and counters are not read at one instant,
+// so a count can be negative; the deficit is then deducted from the next steps.
 func arrivalCounts(servers []Server) (counts [][]int, total int) {
 	for _, server := range servers {
 		stepCounts := make([]int, len(server.Steps))
@@ -31,21 +31,18 @@ type rateCurve struct {
 	weights  []float64
 }
 
-// weightsDuring returns the weights of the seconds of a span, at least one.
+// weightsDuring returns the part of r.weights that s covers, which is at least one second.
 func (r rateCurve) weightsDuring(s Span) []float64 {
 	first := (s.FromMs - r.originMs) / 1000
 	return r.weights[first:max(first+1, (s.ToMs-r.originMs)/1000)]
 }
 
-// rateBySecond estimates the rate that all servers share, by expectation-maximization. They are sampled at different
-// moments, so together they show shorter bursts than one step does.
+// rateBySecond estimates the rate that all servers share, by expectation-maximization. The servers are sampled at
+// different moments, so together they reveal bursts that are shorter than a step.
 func rateBySecond(servers []Server, counts [][]int, period Span) rateCurve {
 	const rounds, minWeight = 10, 1e-9
 	flatCurve := func() rateCurve {
-		return rateCurve{
-			period.FromMs,
-			slices.Repeat([]float64{minWeight}, int(period.Ms()/1000)+1),
-		}
+		return rateCurve{period.FromMs, slices.Repeat([]float64{minWeight}, int(period.Ms()/1000)+1)}
 	}
 
 	// Each round spreads every step's arrivals over its seconds, in proportion to the current estimate.
@@ -89,8 +86,9 @@ func (r rateCurve) drawArrivals(steps []Step, counts []int, random *arrival.Rand
 	return timesMs
 }
 
-// moveArrivalsToGateway turns the arrivals at the servers into those at their gateway. While its queue grows, that many
-// more arrive. While it shrinks, that many of the servers' arrivals are not new. The requests keep their order.
+// moveArrivalsToGateway turns the arrivals at the servers into the arrivals at their gateway. If the gateway's queue
+// grows by n in a step, n more requests arrived than the servers saw. If it shrinks by n, n of the servers' arrivals
+// came from the queue and are not new. The requests keep their order.
 func (t *Traffic) moveArrivalsToGateway(gateway []Step, random *arrival.Rand) error {
 	if len(gateway) == 0 {
 		return nil
@@ -118,7 +116,9 @@ func (t *Traffic) moveArrivalsToGateway(gateway []Step, random *arrival.Rand) er
 		first, _ := slices.BinarySearch(timesMs, s.FromMs)
 		end, _ := slices.BinarySearch(timesMs, s.ToMs)
 		released := -s.Growth
-		for i := first; released > 0 && i < len(timesMs); i++ { // what the step lacks is taken from the next arrivals
+
+		// If the step has too few arrivals, continue with the later ones.
+		for i := first; released > 0 && i < len(timesMs); i++ {
 			if !wasQueued[i] && int(random.Below(uint64(max(1, end-i)))) < released {
 				wasQueued[i] = true
 				released--

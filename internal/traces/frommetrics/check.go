@@ -14,11 +14,11 @@ type Verdict string
 
 // The verdicts.
 const (
-	Stated    Verdict = "stated"    // the user has said where the hits lie
+	Stated    Verdict = "stated"    // the user has said where the cache hits come from
 	Unchecked Verdict = "unchecked" // the servers cannot be simulated
 	Holds     Verdict = "holds"
-	Slower    Verdict = "slower"  // they are overloaded, and there are too few hits to be the cause
-	Refuted   Verdict = "refuted" // they are overloaded wherever the hits lie
+	Slower    Verdict = "slower"  // the simulated servers are overloaded, and there are too few hits to be the cause
+	Refuted   Verdict = "refuted" // the simulated servers are overloaded wherever the hits come from
 )
 
 const (
@@ -26,10 +26,10 @@ const (
 	longWaitMs = 10_000
 )
 
-// lowHitRate is the hit rate below which it hardly matters where the hits lie.
+// lowHitRate is the hit rate below which it hardly matters where the hits come from.
 const lowHitRate = 0.05
 
-// measureTimes takes the times of running and of waiting from the gauges, by Little's law.
+// measureTimes derives t.TokenMs and t.WaitsMs from the gauges of running and waiting requests, by Little's law.
 func (t *Traffic) measureTimes(servers []Server, originMs int64, outputTokens float64) {
 	minutes := t.requests[len(t.requests)-1].arrivalMs/minuteMs + 1
 	waitedMs := make([]float64, minutes)
@@ -54,21 +54,22 @@ func (t *Traffic) measureTimes(servers []Server, originMs int64, outputTokens fl
 		from := max(0, m-1)
 		to := min(m+2, minutes)
 		t.WaitsMs = append(t.WaitsMs,
-			math.Round(lists.Sum(waitedMs[from:to])/max(1, lists.Sum(numArrivals[from:to]))),
-		)
+			math.Round(lists.Sum(waitedMs[from:to])/max(1, lists.Sum(numArrivals[from:to]))))
 	}
 }
 
-// Simulator runs a trace on the observed servers. It shows each request to row, and may stop once that returns false.
+// Simulator runs a trace on a simulation of the observed servers. It calls row for each request, and may stop once row
+// returns false.
 type Simulator func(t trace.Trace, row func(*metrics.Row) bool) error
 
 // maxPrefixesPerServer limits the shared prefixes that [Traffic.Check] tries.
 const maxPrefixesPerServer = 16
 
-// Check gives the traffic its verdict. It tries conversations and then ever fewer shared prefixes, which need ever less
-// cache. It takes the first guess that does not overload the observed servers and, if there is one, keeps their hits.
+// Check sets t.Verdict and t.Prefixes. As the origin of the hits, it tries conversations and then ever fewer shared
+// prefixes, which need ever less cache. It takes the first guess that keeps the observed hit rate without overloading
+// the simulated servers, or else the first that does not overload them. With either, the verdict is [Holds].
 func (t *Traffic) Check(simulate Simulator) error {
-	// A guess is a number of shared prefixes, and 0 stands for conversations.
+	// A guess is a number of shared prefixes, and 0 means conversations.
 	guesses := slices.Compact([]int{
 		0,
 		maxPrefixesPerServer * t.Servers,
@@ -107,16 +108,17 @@ func (t *Traffic) Check(simulate Simulator) error {
 	return nil
 }
 
-// keepsHits reports whether a simulated hit rate is high enough. Conversations stand until they lose most hits, since
-// they are the guess that needs the larger fleet.
+// keepsHits reports whether a simulated hit rate is close enough to the observed one. Conversations may lose up to half
+// of the hits, since they are the guess that needs the larger fleet.
 func (t *Traffic) keepsHits(simulated float64) bool {
 	const maxLost = 0.1 // of the prompts' tokens
 	lost := t.HitRate() - simulated
 	return lost <= maxLost || (t.Prefixes == 0 && lost <= simulated)
 }
 
-// simulateGuess simulates a guess. It overloads the servers if many requests wait for long at times when the real ones
-// had no lasting queue. Near its capacity a queue multiplies any error of the speed, so the two limits are far apart.
+// simulateGuess runs the traffic with the current t.Prefixes. The servers count as overloaded if over one request in 20
+// has a long wait at a time when the real servers had no lasting queue. Near capacity, a queue multiplies any error in
+// the simulated speed, so lastingQueueMs and longWaitMs are far apart.
 func (t *Traffic) simulateGuess(simulate Simulator) (overloaded bool, hitRate float64, err error) {
 	const lastingQueueMs, oneIn = 1000, 20
 	longWaitsLeft := len(t.requests) / oneIn

@@ -18,7 +18,7 @@ const restoreFile = "Restore the file as it was written, or read the metrics or 
 
 const schema = "reprise.rebuilt"
 
-// fileHeader is the first line of a file. Each further one is [time in ms, prompt, output, hits].
+// fileHeader is the first line of a file. Each further line is [time in ms, prompt, output, hits].
 type fileHeader struct {
 	Schema  string `json:"schema"`
 	Version int    `json:"version"`
@@ -28,10 +28,10 @@ type fileHeader struct {
 
 var fileStart = regexp.MustCompile(`^\{\s*.*"schema":\s*"` + regexp.QuoteMeta(schema) + `"`)
 
-// IsFile reports whether a text begins like that of [Traffic.Write].
+// IsFile reports whether head looks like the start of a file that [Traffic.Write] wrote.
 func IsFile(head []byte) bool { return fileStart.Match(head) }
 
-// Write stores the traffic with its verdict. It holds no label, address or line of its source.
+// Write stores the traffic with its verdict. The file holds no label, address or log line of the source.
 func (t *Traffic) Write(w io.Writer) error {
 	b := bufio.NewWriter(w)
 	if err := json.NewEncoder(b).Encode(fileHeader{schema, 1, len(t.requests), t}); err != nil {
@@ -43,7 +43,8 @@ func (t *Traffic) Write(w io.Writer) error {
 	return b.Flush()
 }
 
-// SaveWithRun adds a trace to the folder of its run if it is rebuilt, because its source will change. draft may be nil.
+// SaveWithRun adds t to the folder of its run if t is a rebuilt [Trace], because the metrics or the log that it came
+// from will change. It does nothing if draft is nil.
 func SaveWithRun(t trace.Trace, draft *rundir.Draft) error {
 	rebuilt, ok := t.(*Trace)
 	if !ok || draft == nil {
@@ -76,9 +77,7 @@ func Read(r io.Reader) (*Traffic, error) {
 				Remedy(restoreFile)
 		}
 		lastMs = row[0]
-		traffic.requests = append(traffic.requests,
-			request{row[0], int32(row[1]), int32(row[2]), int32(row[3])},
-		)
+		traffic.requests = append(traffic.requests, request{row[0], int32(row[1]), int32(row[2]), int32(row[3])})
 	}
 
 	if _, err := decoder.Token(); err != io.EOF {

@@ -31,16 +31,16 @@ const chooseBusyPeriod = "Choose a period with traffic."
 
 var errNoArrival = usererr.New("no request has arrived in this period").Remedy(chooseBusyPeriod)
 
-// Span is a stretch of time, in Unix milliseconds.
+// Span is a time interval, in Unix milliseconds.
 type Span struct{ FromMs, ToMs int64 }
 
-// Ms returns its length.
+// Ms returns the length of the span in milliseconds.
 func (s Span) Ms() int64 { return s.ToMs - s.FromMs }
 
 // Server is what one server has counted.
 type Server struct {
 	Ranks   int    // its data-parallel engines
-	Context int    // the tokens that it allows a request, or 0 if it does not say
+	Context int    // its context length in tokens, or 0 if it does not report one
 	Seen    []Span // when it is known to have run
 	Steps   []Step // in order; idle ones may be left out
 }
@@ -51,27 +51,28 @@ type Step struct {
 	Finished         int
 	Prompts, Outputs Lengths // of the finished requests
 	Hits, Queried    float64 // tokens of the prefix cache
-	Running, Waiting int     // at its end
-	Growth           int     // of those two together
+	Running, Waiting int     // requests at the end of the step
+	Growth           int     // the change in Running + Waiting during the step
 }
 
 // Traffic is a list of requests with the facts about their source. It is a trace once [Traffic.Trace] has laid out
 // the cache hits.
 type Traffic struct {
 	Source  string    `json:"source"`  // "metrics" or "log"
-	Servers int       `json:"servers"` // the most that ran at once
-	Ranks   int       `json:"ranks"`   // likewise, of their data-parallel engines
+	Servers int       `json:"servers"` // the peak number that ran at once
+	Ranks   int       `json:"ranks"`   // the peak number of data-parallel engines
 	StepMs  int64     `json:"step_ms"`
 	TokenMs float64   `json:"token_ms"` // the mean time that a request ran, per output token
 	WaitsMs []float64 `json:"waits_ms"` // the mean wait in the servers' queues around each minute
 	Queried bool      `json:"queried"`  // the servers report a prefix cache
 	Notes   []string  `json:"notes,omitempty"`
 
-	// Prefixes is the number of shared prefixes that hold the hits. With 0, conversations hold them.
+	// Prefixes is the number of shared prefixes that the hits come from. If it is 0, they come from conversations.
 	Prefixes int     `json:"prefixes"`
 	Verdict  Verdict `json:"verdict,omitempty"`
 	Fleet    string  `json:"fleet,omitempty"` // what was simulated for the verdict
-	// Router was taken for today's, if there are several ranks. IgnoresPrefixes says that it ignores prompts and sessions.
+	// Router is the router that the real fleet is assumed to use, if it has several ranks. IgnoresPrefixes says that
+	// this router ignores prompts and sessions.
 	Router          string `json:"router,omitempty"`
 	IgnoresPrefixes bool   `json:"scatters,omitempty"`
 
@@ -83,8 +84,9 @@ type request struct {
 	inputTokens, outputTokens, hitTokens int32
 }
 
-// Rebuild reconstructs the requests of the servers. No drawn request exceeds a context above 0, unless the counts say
-// so. gateway has the steps of any queues before the servers, with only their waiting requests and their growth.
+// Rebuild reconstructs the requests of the servers. If context is above 0, no drawn request has more tokens, unless the
+// servers' counts require it. gateway has the steps of any queues in front of the servers, with Waiting and Growth as
+// their only counts.
 func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	totals := Total(servers)
 	withGateway := append(slices.Clip(servers), Server{Steps: gateway})
@@ -142,8 +144,9 @@ func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	return traffic, nil
 }
 
-// addRequests gives the lengths of a server's finished requests to its arrivals, in order. A surplus of lengths belongs
-// to requests from before the first sample. Requests that are open at the last one resemble the latest.
+// addRequests appends a request for each arrival time, with the lengths of the finished requests in order. Surplus
+// lengths belong to requests from before the first sample, and are dropped. Requests that are still unfinished at the
+// last sample get the lengths of a random recent request.
 func (t *Traffic) addRequests(timesMs []int64, finished []request, random *arrival.Rand) {
 	const numRecent = 1000
 	finished = finished[max(0, len(finished)-len(timesMs)):]
@@ -200,10 +203,7 @@ func peakFleetSize(fleet []Server) (maxServers, maxRanks int) {
 	var changes []change
 	for _, s := range fleet {
 		for _, span := range s.Seen {
-			changes = append(changes,
-				change{span.FromMs, 1, s.Ranks},
-				change{span.ToMs, -1, -s.Ranks},
-			)
+			changes = append(changes, change{span.FromMs, 1, s.Ranks}, change{span.ToMs, -1, -s.Ranks})
 		}
 	}
 

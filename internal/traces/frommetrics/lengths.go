@@ -15,7 +15,7 @@ type Lengths struct {
 	Buckets []Bucket // nil without a histogram
 }
 
-// Bucket counts the lengths above one bound and up to another, which may be infinite.
+// Bucket counts the lengths in the interval (Above, UpTo]. UpTo may be infinite.
 type Bucket struct {
 	Above, UpTo float64
 	Count       int
@@ -23,8 +23,8 @@ type Bucket struct {
 
 func (l Lengths) mean(requests int) int32 { return clampedLength(l.Sum / float64(requests)) }
 
-// Extend adds more lengths, of which only the sum is known, to those of some requests. They get the same histogram,
-// with bounds that are widened towards their own mean.
+// Extend adds numNew lengths, of which only the sum is known, to the numOld lengths in l. The new lengths get a
+// histogram of the same shape, with bounds that are widened towards their own mean.
 func (l *Lengths) Extend(numOld, numNew int, sum float64) {
 	ratio := sum * float64(numOld) / max(1, l.Sum*float64(numNew))
 	l.Sum += sum
@@ -56,18 +56,10 @@ func finishedRequests(steps []Step, context int, random *arrival.Rand) (requests
 
 		step.Prompts.Sum = promptsLeft
 		step.Outputs.Sum = outputsLeft
-		outputs := step.Outputs.sample(
-			step.Finished,
-			context,
-			func(int) int { return context - int(step.Prompts.mean(step.Finished)) },
-			random,
-		)
-		prompts := step.Prompts.sample(
-			step.Finished,
-			context,
-			func(i int) int { return context - int(outputs[i]) },
-			random,
-		)
+		outputs := step.Outputs.sample(step.Finished, context,
+			func(int) int { return context - int(step.Prompts.mean(step.Finished)) }, random)
+		prompts := step.Prompts.sample(step.Finished, context,
+			func(i int) int { return context - int(outputs[i]) }, random)
 		outputs = fitOutputs(prompts, outputs, context)
 
 		for i := range prompts {
@@ -81,7 +73,7 @@ func finishedRequests(steps []Step, context int, random *arrival.Rand) (requests
 	return requests
 }
 
-// shuffledBuckets returns the bucket of each of n lengths, or nil if the histogram counts another number.
+// shuffledBuckets returns the bucket of each of n lengths, or nil if the histogram's counts do not add up to n.
 func (l Lengths) shuffledBuckets(n int, random *arrival.Rand) (buckets []Bucket) {
 	for _, b := range l.Buckets {
 		for range min(b.Count, n+1) {
@@ -98,11 +90,12 @@ func (l Lengths) shuffledBuckets(n int, random *arrival.Rand) (buckets []Bucket)
 	return buckets
 }
 
-// unitLength is the shape of lengths without a histogram, as for traffic that is given by its means.
+// unitLength is the distribution, with a mean of 1, of lengths without a histogram. It is the same as the default for
+// traffic that is given by its means.
 var unitLength = arrival.NewLogNormal(1, 1)
 
-// sample returns n lengths with the sum of l. Each lies in its bucket, and if the sum allows that, within its room
-// or at least below the context.
+// sample returns n lengths that add up to l.Sum as far as their buckets allow. If the sum permits, length i is at most
+// room(i), or failing that, below the context length.
 func (l Lengths) sample(n, context int, room func(i int) int, random *arrival.Rand) []int32 {
 	buckets := l.shuffledBuckets(n, random)
 	drawn := make([]float64, n)
@@ -143,7 +136,8 @@ func (l Lengths) sample(n, context int, room func(i int) int, random *arrival.Ra
 }
 
 // fitOutputs moves output tokens to the requests that have room for them, since histograms do not say which output
-// belongs to which prompt. A length that fills the context alone shows that the server had a longer one.
+// belongs to which prompt. If a single length fills the context, the server must have had a longer context, and nothing
+// is moved.
 func fitOutputs(prompts, outputs []int32, context int) []int32 {
 	if int(max(slices.Max(prompts), slices.Max(outputs))) >= context {
 		return outputs
@@ -159,8 +153,8 @@ func fitOutputs(prompts, outputs []int32, context int) []int32 {
 	return roundKeepingSum(lengths)
 }
 
-// fittedSteps moves prompt tokens to the steps that have room for them in the server's own context. A log gives its
-// prompts by a rounded hit rate, so their total is far more exact than that of one step.
+// fittedSteps moves prompt tokens to the steps that have room for them in the server's own context. A log's prompt
+// tokens are derived from a rounded hit rate, so their total is far more exact than the count of one step.
 func (server Server) fittedSteps() []Step {
 	if server.Context == 0 {
 		return server.Steps
@@ -170,8 +164,7 @@ func (server Server) fittedSteps() []Step {
 	var sums, rooms []float64
 	for _, s := range steps {
 		sums = append(sums, s.Prompts.Sum)
-		rooms = append(rooms,
-			max(float64(s.Finished), float64(s.Finished*server.Context)-s.Outputs.Sum))
+		rooms = append(rooms, max(float64(s.Finished), float64(s.Finished*server.Context)-s.Outputs.Sum))
 	}
 
 	spillExcess(sums, rooms)
@@ -181,8 +174,8 @@ func (server Server) fittedSteps() []Step {
 	return steps
 }
 
-// spillExcess gives what exceeds its limit to the other values. It keeps the sum, so it does nothing if they lack the
-// room.
+// spillExcess caps each value at its limit, and spreads the excess over the other values. It keeps the sum, so it does
+// nothing if the sum exceeds the sum of the limits.
 func spillExcess(values, limits []float64) {
 	total := lists.Sum(values)
 	if total > lists.Sum(limits) {
@@ -219,8 +212,9 @@ func roundKeepingSum(lengths []float64) []int32 {
 	return rounded
 }
 
-// distributeHits gives each request the hit rate of the step in which the cache was asked for its tokens. That is found
-// by the running totals, because vLLM counts hits when it admits a request, and lengths when it ends.
+// distributeHits gives each request the hit rate of the step in which the cache was queried for its tokens. It finds
+// this step from the running totals, because vLLM counts hits when it admits a request, but lengths when the request
+// ends.
 func distributeHits(steps []Step, requests []request) {
 	queried := []float64{0}
 	hits := []float64{0}

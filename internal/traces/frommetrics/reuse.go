@@ -15,7 +15,6 @@ type prefixLink struct {
 	isContinued bool // a later prompt takes blocks of this one
 }
 
-// latestTurn is the latest request of a conversation.
 type latestTurn struct {
 	requestIndex, inputTokens int32
 	endMs                     int64
@@ -23,8 +22,8 @@ type latestTurn struct {
 
 func (t latestTurn) Before(other latestTurn) bool { return t.endMs < other.endMs }
 
-// pausedConversations holds the conversations that can be continued, by the length of their prompt and then the latest
-// first.
+// pausedConversations holds the latest turns of the conversations that can be continued, sorted by prompt length. Among
+// equal lengths, the most recent comes first.
 type pausedConversations []latestTurn
 
 // maxPauseMs is the time after which a conversation is over.
@@ -37,14 +36,14 @@ func (p pausedConversations) searchByLength(input int32) int {
 	return i
 }
 
-// takeNearest removes the conversation whose length is nearest to that of a prompt, by their ratio.
+// takeNearest removes and returns the conversation whose prompt length is nearest to r's, by their ratio. It discards
+// the expired conversations that it meets on the way.
 func (p *pausedConversations) takeNearest(r request) (latestTurn, bool) {
 	for len(*p) > 0 {
 		turns := *p
 		i := turns.searchByLength(r.inputTokens)
-		shorterIsNearer := i == len(turns) ||
-			(i > 0 &&
-				int64(r.inputTokens)*int64(r.inputTokens) < int64(turns[i-1].inputTokens)*int64(turns[i].inputTokens))
+		shorterIsNearer := i == len(turns) || (i > 0 &&
+			int64(r.inputTokens)*int64(r.inputTokens) < int64(turns[i-1].inputTokens)*int64(turns[i].inputTokens))
 		if shorterIsNearer {
 			i = turns.searchByLength(turns[i-1].inputTokens)
 		}
@@ -58,7 +57,8 @@ func (p *pausedConversations) takeNearest(r request) (latestTurn, bool) {
 	return latestTurn{}, false
 }
 
-// conversationLinks lets a prompt continue a conversation whenever hits are owed.
+// conversationLinks lets a prompt continue a paused conversation whenever the links so far supply fewer hit tokens than
+// the servers counted.
 func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 	const sweepEvery = 1024 // requests, so that the list stays short
 	links := make([]prefixLink, len(t.requests))
@@ -72,16 +72,12 @@ func (t *Traffic) conversationLinks(blockSize int32) []prefixLink {
 			paused = slices.Insert(paused, paused.searchByLength(ended.inputTokens), ended)
 		}
 		if i%sweepEvery == 0 {
-			paused = slices.DeleteFunc(paused, func(old latestTurn) bool { return req.arrivalMs-old.endMs >= maxPauseMs })
+			paused = slices.DeleteFunc(paused,
+				func(old latestTurn) bool { return req.arrivalMs-old.endMs >= maxPauseMs })
 		}
 
-		running.Push(latestTurn{
-			int32(i),
-			req.inputTokens,
-			req.arrivalMs + int64(t.TokenMs*float64(req.outputTokens)),
-		})
+		running.Push(latestTurn{int32(i), req.inputTokens, req.arrivalMs + int64(t.TokenMs*float64(req.outputTokens))})
 
-		// The requests so far are owed the hit tokens that no link has supplied yet.
 		missingHits += int64(req.hitTokens)
 		if missingHits <= 0 {
 			continue

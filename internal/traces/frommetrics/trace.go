@@ -18,28 +18,26 @@ import (
 // Format is the format in the header of a [Trace].
 const Format = "rebuilt"
 
-// Trace is [Traffic] as a trace. It builds each task when a pass reaches it.
+// Trace is [Traffic] as a trace. It builds each task when the task is read.
 type Trace struct {
 	tasks.Derived
 	Traffic
 	links []prefixLink // nil without hits
 }
 
-// Trace returns the traffic as it is now. name stands for its file, whose digest is that of [Traffic.Write].
+// Trace returns the traffic in its current state as a trace. The report lists one file with the given name, and with
+// the digest of what [Traffic.Write] writes.
 func (t *Traffic) Trace(name string) *Trace {
 	result := t.buildTrace()
 	sum := sha256.New()
 	_ = t.Write(sum) // writing to a hash cannot fail
-	result.Counts.Files = []trace.File{{
-		Path:   name,
-		Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil)),
-	}}
+	result.Counts.Files = []trace.File{{Path: name, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}
 	result.describe()
 	return result
 }
 
-// InMemory is [trace.InMemory] for any trace. It leaves a rebuilt one as it is, which reads no file and can then
-// still be checked and saved.
+// InMemory is like [trace.InMemory], but returns a rebuilt trace unchanged. Such a trace reads no file, and must keep
+// its type to be checked and saved.
 func InMemory(t trace.Trace) (trace.Trace, error) {
 	if t.Header().Format == Format {
 		return t, nil
@@ -158,7 +156,7 @@ func (b *blockIDAllocator) assignIDs(request int) []uint64 {
 	return ids
 }
 
-// describe says what is known and what is assumed.
+// describe adds the summary, the assumptions and the notes to the trace's report.
 func (t *Trace) describe() {
 	report := &t.Counts
 	report.Filled = true
@@ -237,7 +235,7 @@ func (t *Trace) describeVerdict() {
 	}
 }
 
-// repeatedFraction returns the fraction of the prompts' tokens that have a link.
+// repeatedFraction returns the fraction of the prompts' tokens that come from an earlier prompt or a shared prefix.
 func (t *Trace) repeatedFraction() float64 {
 	blocks := 0
 	for _, l := range t.links {

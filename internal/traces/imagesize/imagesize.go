@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Size is a number of tokens, or else of pixels.
+// Size is the size of an image: in tokens if Tokens is above 0, and otherwise in pixels.
 type Size struct{ Tokens, Width, Height int }
 
 // ValidSizes describes what [Parse] accepts.
@@ -21,7 +21,7 @@ const (
 	maxAspectRatio = 200
 )
 
-// Limits of the images in a request, and of the tokens of one.
+// Limits on the images per request and the tokens per image.
 const (
 	MaxImages = 1000
 	MaxTokens = 1 << 17
@@ -47,7 +47,7 @@ func Parse(text string) (Size, bool) {
 	return Size{Width: width, Height: height}, short >= minSide && long <= min(MaxSide, maxAspectRatio*short)
 }
 
-// In returns the tokens of the size under a model's rule for pixels.
+// In returns the size in tokens. rule is a model's conversion from pixels to tokens.
 func (s Size) In(rule func(width, height int) int) int {
 	if s.Tokens > 0 {
 		return s.Tokens

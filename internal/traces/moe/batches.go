@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// Batch compares the same passes under four assumptions about their experts.
+// Batch compares the same passes under four assumptions about their experts: the recorded ids, the routing profile that
+// they sum to, the default routing curve, and uniform routing.
 type Batch struct {
 	Phase   string    `json:"phase"`
 	Calls   int       `json:"calls"` // in each pass
@@ -34,8 +35,7 @@ func (r *Recording) Batches(ranks int) (batches []Batch, err error) {
 	for i, profile := range []*latency.RoutingProfile{r.Shares(), r.Curve(work.Recorded), r.Curve(work.Uniform)} {
 		profile, err = r.Probabilities(profile)
 		if err == nil {
-			sampler.placements[i], err = r.Place(
-				r.Arrange(&latency.Experts{}, ranks, profile), ranks, profile)
+			sampler.placements[i], err = r.Place(r.Arrange(&latency.Experts{}, ranks, profile), ranks, profile)
 		}
 		if err != nil {
 			return nil, err
@@ -64,7 +64,7 @@ type batchSampler struct {
 	placements [3]*work.Placement // by the profile, the default curve, uniform
 }
 
-// addGroup adds the passes of a group of calls to batch.
+// addGroup adds the passes of a group of calls to the means of batch.
 func (s *batchSampler) addGroup(batch *Batch, group []*recordedCall) error {
 	steps := int32(1)
 	if batch.Phase == "decode" {

@@ -17,7 +17,7 @@ import (
 
 // Recording holds the expert ids of a trace. The caller must close it.
 type Recording struct {
-	// Mixture is their shape. Experts is the largest id + 1 until [Recording.For] sets it.
+	// Mixture is the shape of the recorded ids. Experts is the largest id + 1 until [Recording.For] sets it.
 	work.Mixture
 	Known, Holes int64 // new token positions with and without ids
 
@@ -140,7 +140,6 @@ func (r *Recording) addCall(call *recordedCall) error {
 	return nil
 }
 
-// padWithZeros extends counts to at least n entries.
 func padWithZeros(counts []float64, n int) []float64 {
 	if len(counts) >= n {
 		return counts

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// Routes holds the experts that a model chose during a forced replay of a trace. The recording of that replay
-// lacks the tools and the dependencies of the trace, so its experts go to the calls with the same tokens.
+// Routes holds the experts that a model chose during a forced replay of a trace. The recording of the replay lacks the
+// tools and the dependencies of the trace, so their calls are matched by their tokens.
 type Routes struct {
 	file          *experts.File
 	callsByTokens map[token.Key]routedCall
@@ -24,7 +24,7 @@ type routedCall struct {
 	nodeIndex int
 }
 
-// OpenRoutes indexes a recording. It fails unless that has experts for every call of t.
+// OpenRoutes indexes a recording. It fails unless the recording has experts for every call of t.
 func OpenRoutes(recording, t trace.Trace) (*Routes, error) {
 	r := &Routes{callsByTokens: map[token.Key]routedCall{}}
 	err := trace.Each(recording, func(task *trace.Task) error {
@@ -97,7 +97,7 @@ type routedSink struct {
 	writer *experts.Writer
 }
 
-// Write stores the positions of each call that it does not inherit from the call that it extends.
+// Write stores the expert ids of each call, except for the positions inherited from the call that it extends.
 func (s *routedSink) Write(task *trace.Task) error {
 	task = task.Clone()
 	for i := range task.Nodes {

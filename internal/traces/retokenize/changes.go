@@ -22,10 +22,11 @@ func (c *changeSummary) add(other changeSummary) {
 	c.lostOutput += other.lostOutput
 }
 
-// notableLoss is the fraction of the recorded tokens from which a loss is reported. Tokenizers differ by less.
+// notableLoss is the smallest loss that is reported, as a fraction of the recorded tokens. Tokenizers usually differ by
+// less.
 const notableLoss = 0.1
 
-// notes says what was added to keep the work, and what was lost all the same.
+// notes describes what the conversion added to preserve the recorded work, and what was still lost.
 func (s *TaskStats) notes() (notes []string) {
 	c := &s.changes
 	add := func(applies bool, format string, args ...any) {

@@ -24,9 +24,9 @@ type conversation struct {
 	Messages []json.RawMessage `json:"messages"`
 	Prompt   string            `json:"prompt"`
 	Reply    json.RawMessage   `json:"reply"`
-	Hidden   int32             `json:"hidden_reasoning"` // tokens of the reply's reasoning, which lacks their text
+	Hidden   int32             `json:"hidden_reasoning"` // reasoning tokens of the reply whose text is missing
 
-	// chat and chatTools are the whole conversation and its tools in OpenAI's chat API.
+	// chat and chatTools are the whole conversation and its tools, in the format of OpenAI's chat API.
 	chat            []json.RawMessage
 	chatTools       json.RawMessage
 	filledReasoning *filledReasoning // the reasoning that was made up for its answers
@@ -98,8 +98,8 @@ func (c *conversation) extend(parent *conversation) error {
 	case parent == nil:
 		return usererr.Invalid("messages.extends", c.Extends, "an earlier call of the task with text")
 	case c.Keep < 0 || c.Keep > len(parent.Messages):
-		return usererr.Invalid("messages.keep", c.Keep, fmt.Sprintf("from 0 to %d, the number of messages in call %s",
-			len(parent.Messages), c.Extends))
+		return usererr.Invalid("messages.keep", c.Keep,
+			fmt.Sprintf("from 0 to %d, the number of messages in call %s", len(parent.Messages), c.Extends))
 	}
 
 	c.Messages = slices.Concat(parent.Messages[:c.Keep], c.Messages)
@@ -113,7 +113,7 @@ func (c *conversation) extend(parent *conversation) error {
 	return nil
 }
 
-// translateToChat fills in chat and chatTools.
+// translateToChat sets c.chat and c.chatTools. See [readConversation] for systemFirst.
 func (c *conversation) translateToChat(systemFirst bool) (err error) {
 	messages, systemField := slices.Concat(c.System, c.Messages), json.RawMessage("null")
 	if c.API != "messages" && c.API != "responses" {
@@ -134,9 +134,7 @@ func (c *conversation) translateToChat(systemFirst bool) (err error) {
 		var request translate.Messages
 		err = json.Unmarshal(
 			fmt.Appendf(nil, `{"system":%s,"messages":%s,"tools":%s}`,
-				systemField,
-				withoutRedactedThinking(jsonArray(messages)),
-				jsonArray(convertTools(c.Tools, withSchema))),
+				systemField, withoutRedactedThinking(jsonArray(messages)), jsonArray(convertTools(c.Tools, withSchema))),
 			&request,
 		)
 		if err == nil {
@@ -186,7 +184,7 @@ func withoutRedactedThinking(messages json.RawMessage) json.RawMessage {
 	return bytes.ReplaceAll(messages, []byte(`"redacted_thinking"`), []byte(`"thinking"`))
 }
 
-// convertTools converts the definitions that a hosted API takes, but a local server would reject.
+// convertTools applies convert to each tool, since hosted APIs accept definitions that a local server would reject.
 func convertTools(tools []json.RawMessage, convert func(json.RawMessage) json.RawMessage) []json.RawMessage {
 	converted := make([]json.RawMessage, len(tools))
 	for i, tool := range tools {
@@ -209,14 +207,11 @@ func withoutGrammar(tool json.RawMessage) json.RawMessage {
 	if grammar == "" {
 		return tool
 	}
-	return withField(
-		withField(tool, "format", nil),
-		"description",
-		gjson.GetBytes(tool, "description").Str+"\n"+grammar,
-	)
+	return withField(withField(tool, "format", nil),
+		"description", gjson.GetBytes(tool, "description").Str+"\n"+grammar)
 }
 
-// withField returns an object with a member set. Anything but an object stays as it is.
+// withField returns a copy of object with the field name set to v. Any other JSON value is returned unchanged.
 func withField(object json.RawMessage, name string, v any) json.RawMessage {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(object, &members) != nil || members == nil {
@@ -228,7 +223,6 @@ func withField(object json.RawMessage, name string, v any) json.RawMessage {
 	return text
 }
 
-// jsonArray joins JSON values into a list.
 func jsonArray(values []json.RawMessage) json.RawMessage {
 	text := []byte{'['}
 	for i, v := range values {

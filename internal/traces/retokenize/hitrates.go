@@ -18,7 +18,8 @@ const maxComparedBlocks = 4 << 20
 // empty otherwise.
 //
 // A recording's prefixes are estimates that already include the reported hits, so they may share too much. A server's
-// block hashes are exact, and evictions explain fewer hits. But they cover no outputs, so they may share too little.
+// block hashes are exact, and evictions can explain a lower reported rate. But the hashes cover no outputs, so they may
+// share too little.
 func hitRateNote(source trace.Trace) string {
 	header := source.Header()
 	isEstimated := header.Source.Format == "record" || header.Source.Format == "otlp"
@@ -66,7 +67,7 @@ type hitRates struct {
 	minReported  float64 // as if a call without a count of cached tokens had none
 }
 
-// hitRatesOf reads tasks until their prompts have maxTokens.
+// hitRatesOf measures the first tasks of source, up to the one with which the prompts reach maxTokens in total.
 func hitRatesOf(source trace.Trace, maxTokens int64) (rates hitRates, err error) {
 	errEnough := errors.New("enough tasks")
 	reuse := transform.NewReuse(source.Header())

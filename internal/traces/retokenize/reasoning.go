@@ -14,7 +14,7 @@ import (
 // reasoningFields are the names under which APIs return reasoning.
 var reasoningFields = []string{"reasoning", "reasoning_content", "thinking"}
 
-// reasoningOf returns the reasoning of a message. found is set also if that is empty.
+// reasoningOf returns the reasoning of a message. found is true even if the reasoning is an empty string.
 func reasoningOf(m json.RawMessage) (text string, found bool) {
 	for _, v := range gjson.GetManyBytes(m, reasoningFields...) {
 		if v.Type == gjson.String {
@@ -35,8 +35,8 @@ func withThinkTags(m json.RawMessage) json.RawMessage {
 	return withField(m, "content", thinkTags(reasoning)+textOf(m))
 }
 
-// renderOutput returns the text that the model generates for a call's reply. Hidden reasoning is filled up to its
-// recorded number of tokens.
+// renderOutput returns the text that the model generates for a call's reply. It pads hidden reasoning with filler words
+// up to its recorded number of tokens, and stores the padded reasoning in conv for later prompts.
 func (c *taskConverter) renderOutput(id string, conv *conversation) (string, error) {
 	if conv.Hidden <= 0 {
 		return c.renderReply(conv.Reply, conv.chatTools)
@@ -58,8 +58,8 @@ func (c *taskConverter) renderOutput(id string, conv *conversation) (string, err
 		sizes[i] = len(ids)
 	}
 
-	missingTokens := max(0, min(int(conv.Hidden), cmp.Or(c.Context, maxHiddenTokens), maxHiddenTokens)-
-		(sizes[1]-sizes[0]))
+	missingTokens := max(0,
+		min(int(conv.Hidden), cmp.Or(c.Context, maxHiddenTokens), maxHiddenTokens)-(sizes[1]-sizes[0]))
 	fullReasoning := start + c.fillerText(token.Identity(c.task.ID+" "+id), missingTokens)
 	c.stats.changes.fillerTokens += int64(missingTokens)
 	conv.Reply = withField(conv.Reply, "reasoning", fullReasoning)
@@ -75,7 +75,7 @@ func (c *taskConverter) renderOutput(id string, conv *conversation) (string, err
 // maxHiddenTokens is more reasoning than any model writes in one call, in tokens.
 const maxHiddenTokens = 1 << 21
 
-// renderReply returns the text of a reply with its reasoning, even if the template does not write that.
+// renderReply returns the text of a reply with its reasoning, even if the template drops reasoning.
 func (c *taskConverter) renderReply(reply, tools json.RawMessage) (string, error) {
 	if c.templateGaps.dropsTools {
 		tools = nil
@@ -122,7 +122,7 @@ func (c *taskConverter) fillerText(seed uint64, tokens int) string {
 	return text.String()
 }
 
-// filledReasoning is the reasoning that was made up for an answer. Those of a conversation form a list.
+// filledReasoning is the reasoning that was made up for an answer. It links to the conversation's earlier ones.
 type filledReasoning struct {
 	earlier     *filledReasoning
 	answerIndex int    // the number of assistant messages before it
@@ -130,7 +130,7 @@ type filledReasoning struct {
 	reasoning   string
 }
 
-// answerKey tells an answer from another one that a client has put in its place.
+// answerKey identifies an answer, to detect that a client has replaced it in a later prompt.
 func answerKey(m json.RawMessage) string {
 	return cmp.Or(gjson.GetBytes(m, "tool_calls.0.id").Str, strings.TrimSpace(textOf(m)))
 }
@@ -144,7 +144,7 @@ func countAnswers(chat []json.RawMessage) (n int) {
 	return n
 }
 
-// restore gives the answers in a later prompt their reasoning, if the client sent that back.
+// restore writes the made-up reasoning into the answers in chat that the client sent back with a reasoning field.
 func (f *filledReasoning) restore(chat []json.RawMessage) {
 	if f == nil {
 		return

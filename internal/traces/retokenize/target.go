@@ -24,7 +24,7 @@ import (
 // Target is the model to tokenize for.
 type Target struct {
 	Name    string // for the header of the trace; may be empty
-	Context int    // maximum tokens of prompt plus output; 0: no limit
+	Context int    // maximum tokens of prompt plus output, or 0 for no limit
 	Reject  bool   // skip tasks with a rejected call instead of failing
 
 	model        *tokenize.Model
@@ -33,8 +33,8 @@ type Target struct {
 	endOfTurn    string // what the template writes after a reply
 }
 
-// Open reads a model's folder. template is a Jinja file that replaces the model's chat
-// template, or "". A template that prints the date sees day.
+// Open reads a model's folder. template is the path of a Jinja file that replaces the model's chat template, or "". day
+// is the date for templates that print today's date.
 func Open(dir, template string, day time.Time) (*Target, error) {
 	var source []byte
 	if template != "" {
@@ -61,8 +61,9 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 		return nil, err
 	}
 
-	context := cmp.Or(readContextLength(
-		dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
+	context := cmp.Or(
+		readContextLength(dir, "config.json",
+			"max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
 		readContextLength(dir, "tokenizer_config.json", "model_max_length"))
 	transcript := model.Transcript(day)
 	return &Target{
@@ -75,7 +76,8 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 }
 
 func endOfTurn(t *tokenize.Transcript) string {
-	text, _ := t.Output([]byte(`{"role":"assistant","content":"probe"}`), nil) // a call reports a broken template
+	// The error of a broken template is reported later, when a call is converted.
+	text, _ := t.Output([]byte(`{"role":"assistant","content":"probe"}`), nil)
 	_, end, _ := strings.Cut(text, "probe")
 	return end
 }

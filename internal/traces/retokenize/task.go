@@ -21,7 +21,7 @@ import (
 // Reasons for rejecting a call.
 const (
 	ReasonNoText      = "no_text"      // the trace lacks its messages
-	ReasonTemplate    = "template"     // the chat template cannot render them
+	ReasonTemplate    = "template"     // the chat template cannot render its messages
 	ReasonContext     = "context"      // prompt and output exceed the target's context
 	ReasonEmptyOutput = "empty_output" // it has neither a response nor an output length
 )
@@ -33,7 +33,7 @@ type RejectedCall struct {
 	Reason string `json:"reason"`
 	Detail string `json:"detail"`
 
-	message *usererr.Error // what Detail says on one line
+	message *usererr.Error // the error of which Detail is the one-line form
 }
 
 // TaskStats holds a task's token counts before and after conversion.
@@ -105,8 +105,7 @@ func (c *taskConverter) rescaleEdges(n *trace.Node, source *trace.Task) {
 	for k, e := range n.After {
 		if e.Trigger == trace.Output {
 			oldTokens, newTokens :=
-				int64(max(e.AtOutput, source.Nodes[e.From].OutputTokens, 1)),
-				int64(c.task.Nodes[e.From].OutputTokens)
+				int64(max(e.AtOutput, source.Nodes[e.From].OutputTokens, 1)), int64(c.task.Nodes[e.From].OutputTokens)
 			n.After[k].AtOutput = int32(max(1, (int64(e.AtOutput)*newTokens+oldTokens-1)/oldTokens))
 		}
 	}
@@ -147,7 +146,7 @@ func (c *taskConverter) convertCall(i int32) (reason string, err error) {
 	return "", nil
 }
 
-// setInput sets the prompt of a call.
+// setInput tokenizes the prompt of a call, and links the call to the earlier one whose context it extends, if any.
 func (c *taskConverter) setInput(node *trace.Node, conv *conversation) error {
 	ids, outputOf, err := c.tokenizePrompt(conv)
 	if err != nil {
@@ -225,7 +224,7 @@ func (c *taskConverter) tokenizePrompt(conv *conversation) (ids []uint32, output
 	return ids, outputOf, err
 }
 
-// setOutput sets the output of a call. Without a response the call keeps its length.
+// setOutput tokenizes the reply of a call. A call without a reply keeps its recorded output length.
 func (c *taskConverter) setOutput(node *trace.Node, conv *conversation) (err error) {
 	reply := gjson.ParseBytes(conv.Reply)
 	node.Output = nil
@@ -255,7 +254,6 @@ func endsAtLimit(d *trace.Details) bool {
 	return slices.Contains([]string{"length", "max_tokens", "max_output_tokens"}, d.Finish)
 }
 
-// commonPrefixLen returns the length of the common prefix of s and ids.
 func commonPrefixLen(s *token.Seq, ids []uint32) int {
 	if s == nil {
 		return 0
@@ -288,8 +286,7 @@ func dropSourceDetails(details *trace.Details, outputTokens int32) {
 		switch key.Str {
 		case "", "logit_bias", "stop_token_ids", "allowed_token_ids":
 		case "max_tokens", "max_completion_tokens", "max_output_tokens":
-			fields = append(fields, fmt.Sprintf("%s:%d",
-				key.Raw, max(v.Int(), int64(outputTokens))))
+			fields = append(fields, fmt.Sprintf("%s:%d", key.Raw, max(v.Int(), int64(outputTokens))))
 		default:
 			fields = append(fields, key.Raw+":"+v.Raw)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
-// templateGaps says what a chat template would not write. A server leaves that out, but here it is written as
-// text, because it is part of the recorded work.
+// templateGaps says which parts of a conversation a chat template drops or moves. A server would omit the dropped
+// parts, but this package writes them as text, because they belong to the recorded work.
 type templateGaps struct {
 	dropsTools, dropsReasoning  bool
 	laterSystem, laterDeveloper messageHandling // treatment of such a message after the first user message
@@ -73,7 +73,7 @@ func textOf(m json.RawMessage) string {
 	return strings.Join(texts, "\n")
 }
 
-// arrangePrompt returns the messages and tools of a prompt in a form of which the template drops nothing.
+// arrangePrompt returns the messages and tools of a prompt, rewritten to work around the [templateGaps].
 func (c *taskConverter) arrangePrompt(conv *conversation) (chat []json.RawMessage, tools json.RawMessage, err error) {
 	chat = slices.Clone(conv.chat)
 	conv.filledReasoning.restore(chat)

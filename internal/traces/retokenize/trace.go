@@ -60,8 +60,9 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 	return result, nil
 }
 
-// SharingNote says what the tasks of a recording without token ids share until it is converted, or that a
-// trace's prefixes contradict its cached tokens. It is empty for other traces.
+// SharingNote returns a note if a trace's prefixes contradict its reported cached tokens. Otherwise, for a recording of
+// several tasks without token ids, it says what they share as long as they are not retokenized. It is empty for other
+// traces.
 func SharingNote(source trace.Trace) string {
 	h := source.Header()
 	if note := hitRateNote(source); note != "" {

@@ -44,7 +44,7 @@ func (w rateWindow) numRequests() int { return int(math.Round(w.rate * windowSec
 type lengthDistributions struct {
 	startS        float64
 	input, output *arrival.Empirical
-	// The images of a request, and the tokens of each; nil if it has none.
+	// The distributions of the images per request and of the tokens per image; nil if the window has no such data.
 	images, imageTokens *arrival.Empirical
 }
 
@@ -169,7 +169,7 @@ func (c *client) readLengths(path string, text []byte) error {
 // positiveValuePattern matches a distribution with a value above 0.
 var positiveValuePattern = regexp.MustCompile(`[{,] *[1-9]`)
 
-// parseDistribution reads a Python dictionary of lengths and probabilities; {} gives nil.
+// parseDistribution reads a Python dictionary of lengths and probabilities. It returns nil for an empty one.
 func parseDistribution(literal string) (*arrival.Empirical, error) {
 	var values, weights []float64
 	for entry := range strings.FieldsFuncSeq(strings.Trim(literal, "{} "), func(r rune) bool { return r == ',' }) {

@@ -14,7 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// New returns the requests of some clients, merged by time. Its report has notes only.
+// New draws the requests of the clients whose NAME-trace.csv files are at paths, and merges them by time. The trace's
+// report has notes only.
 func New(paths []string, seed uint64) (trace.Trace, error) {
 	var clients []*client
 	derived := &tasks.Derived{}
@@ -66,7 +67,8 @@ func New(paths []string, seed uint64) (trace.Trace, error) {
 	return derived, nil
 }
 
-// source draws each request's lengths from the latest window that has some, or the first.
+// source streams the client's requests. Their lengths come from the latest distributions that start no later than their
+// window, or else from the first distributions.
 func (c *client) source(name string, random *arrival.Rand) trace.Source {
 	windows := c.windows
 	lengths := c.lengths
@@ -97,7 +99,7 @@ func (c *client) source(name string, random *arrival.Rand) trace.Source {
 	})
 }
 
-// addImages draws the images of a call, whose tokens add to those of its text.
+// addImages draws the images of a call, and adds their tokens to its prompt length.
 func (l *lengthDistributions) addImages(n *trace.Node, r *arrival.Rand) {
 	if l.images == nil || l.imageTokens == nil {
 		return
@@ -115,8 +117,8 @@ func (l *lengthDistributions) addImages(n *trace.Node, r *arrival.Rand) {
 	}
 }
 
-// drawArrivals draws gaps of the window's shape and stretches them to fill it, so that the
-// window has exactly its recorded rate.
+// drawArrivals returns arrival times in milliseconds. It scales the random gaps to fill the window, so that the window
+// has exactly its recorded rate.
 func (w rateWindow) drawArrivals(r *arrival.Rand) []float64 {
 	gap := r.Gamma
 	if w.isWeibull {

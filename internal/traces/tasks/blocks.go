@@ -19,8 +19,8 @@ type Blocks struct {
 	scratch      []uint64
 }
 
-// Of yields the index and the blocks of each call; they are valid until the next call. A
-// last, partial block counts only if the trace has an id for it.
+// Of yields the node index and the block hashes of each call. The hashes are valid until the next iteration. A last,
+// partial block counts only if the trace has an id for it.
 func (b *Blocks) Of(task *trace.Task) iter.Seq2[int, []uint64] {
 	return func(yield func(int, []uint64) bool) {
 		b.hashesByNode = append(b.hashesByNode[:0], make([][]uint64, len(task.Nodes))...)
@@ -54,7 +54,7 @@ func (b *Blocks) Of(task *trace.Task) iter.Seq2[int, []uint64] {
 	}
 }
 
-// OfPrompt returns the blocks of a single prompt, valid until the next call.
+// OfPrompt returns the block hashes of a single prompt. They are valid until b is used again.
 func (b *Blocks) OfPrompt(s *token.Seq) []uint64 {
 	b.scratch = b.appendMissing(b.scratch[:0], s)
 	return b.scratch
@@ -96,7 +96,7 @@ func (b *Blocks) appendMissing(hashes []uint64, seq *token.Seq) []uint64 {
 	if start == 0 {
 		hashes = seq.Words(hashes[:0], b.Size)
 	} else {
-		rest := token.Stream(1, start%b.Size) // stands in for the beginning of a known block
+		rest := token.Stream(1, start%b.Size) // padding, to keep the block boundaries
 		for _, l := range Pieces(nil, seq, start) {
 			rest = rest.Extend(rest.Len(), Seq(l))
 		}
@@ -105,8 +105,7 @@ func (b *Blocks) appendMissing(hashes []uint64, seq *token.Seq) []uint64 {
 
 	// Append the last, partial block if the trace has an id for it.
 	if l := seq.Leaf(); l.BlockSize == b.Size && l.Length%b.Size > 0 && (seq.Len()-l.Length)%b.Size == 0 {
-		hashes = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).
-			Words(hashes, b.Size)
+		hashes = token.Blocks(l.BlockIDs[len(l.BlockIDs)-1:], b.Size, b.Size, l.Scope).Words(hashes, b.Size)
 	}
 	return hashes
 }

@@ -13,7 +13,7 @@ const (
 	PrimeMark = "~prime" // a call that primes the cache for a snapshot
 )
 
-// TrimCopySuffix returns the name of which a name is a scaled copy, such as NAME for NAME~2, or else the name.
+// TrimCopySuffix returns the original name of a scaled copy, such as NAME for NAME~2. Other names are unchanged.
 func TrimCopySuffix(name string) string {
 	if original, ok := strings.CutSuffix(strings.TrimRight(name, "0123456789"), "~"); ok {
 		return strings.TrimRight(original, "~")
@@ -35,8 +35,8 @@ func TaskSplitWarning(why string) string {
 // FailedRequest is the reason for leaving out a request that was sent and got no answer.
 const FailedRequest = "failed request"
 
-// ClientError is the reason for leaving out an unanswered request that was invalid, or that its client
-// cancelled. Unlike a [FailedRequest], it is no miss of the servers.
+// ClientError is the reason for leaving out an unanswered request that was invalid, or that its client cancelled.
+// Unlike a [FailedRequest], it does not count against the servers.
 const ClientError = "invalid or cancelled request"
 
 // FinishCutOff is the finish reason of a call that was still running when its benchmark ended. It is load, but
@@ -46,10 +46,10 @@ const FinishCutOff = "cut_off"
 // NeverBegun is the reason for leaving out a request that was still waiting when its benchmark ended.
 const NeverBegun = "cut off before its first token"
 
-// StampedAtEnd is the code of the note on a log whose times of arrival seem to be those of the ends.
+// StampedAtEnd is the code of the note on a log whose arrival times seem to be completion times.
 const StampedAtEnd = "stamped_at_end"
 
-// HasNote reports whether the reader of a trace made the note with a code.
+// HasNote reports whether the report of t has a note with the given code.
 func HasNote(t trace.Trace, code string) bool {
 	return slices.ContainsFunc(t.Report().AllNotes(), func(n trace.Note) bool {
 		return n.Code == code

@@ -56,7 +56,7 @@ type SaltAliases struct {
 	numberBySalt map[string]int
 }
 
-// JSON returns the JSON string that stands for a salt.
+// JSON returns the alias of a salt as a JSON string, such as "redacted-1".
 func (a *SaltAliases) JSON(salt string) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

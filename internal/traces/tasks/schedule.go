@@ -16,8 +16,8 @@ func Duration(n *trace.Node) (ms float64, known bool) {
 	return 0, false
 }
 
-// Schedule runs the nodes of a task for their recorded durations, each as early as its
-// edges allow. Without delays it ignores edge delays and earliest starts.
+// Schedule runs the nodes of a task for their recorded durations, each as early as its edges allow. If delays is false,
+// it ignores edge delays and earliest starts.
 func Schedule(t *trace.Task, delays bool) []Interval { return ScheduleAt(t, delays, 0) }
 
 // ScheduleAt is [Schedule] in which a call without a recorded duration takes tpotMs per output token.
@@ -34,8 +34,7 @@ func ScheduleAt(t *trace.Task, delays bool, tpotMs float64) []Interval {
 			ms := from.EndMs
 			if e.Trigger != trace.Completion { // a dispatch is output position 0
 				ms = from.StartMs +
-					(from.EndMs-from.StartMs)*float64(e.AtOutput)/
-						float64(max(1, t.Nodes[e.From].OutputTokens))
+					(from.EndMs-from.StartMs)*float64(e.AtOutput)/float64(max(1, t.Nodes[e.From].OutputTokens))
 			}
 			if delays {
 				ms += e.DelayMs

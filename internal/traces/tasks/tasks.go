@@ -11,7 +11,7 @@ import (
 )
 
 // MaxBlockIDs limits the block ids that are made for one task or prompt, which is held in memory
-// while it is written. So many take about 2 GB.
+// while it is written. That many ids take about 2 GB.
 const MaxBlockIDs = 50_000_000
 
 // Recorded returns the recorded times of a node, nil if it has none.
@@ -34,7 +34,8 @@ func ShiftTimes(t *trace.Task, byMs float64) {
 	}
 }
 
-// ClearMeasurements forgets how long a single request took. Its times hold only under the load that it met.
+// ClearMeasurements resets the [trace.Recorded] of a task that is a single call, except for StartMs and IDs, because
+// the measurements are valid only under the original load. Other tasks are unchanged.
 func ClearMeasurements(t *trace.Task) {
 	if len(t.Nodes) != 1 || t.Nodes[0].Kind != trace.LLM {
 		return
@@ -49,7 +50,7 @@ func ClearMeasurements(t *trace.Task) {
 	}
 }
 
-// ShiftedMs returns a shifted time, rounded to microseconds and at least 0. NaN stays NaN.
+// ShiftedMs returns ms + byMs, rounded to microseconds and at least 0. A shift of 0 changes nothing, and NaN stays NaN.
 func ShiftedMs(ms, byMs float64) float64 {
 	if byMs == 0 {
 		return ms

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// demandVector is what calls ask of a server: prompt tokens, those of them that no earlier call had, output
-// tokens, and the products that the attention of a prefill and of the decode steps grows with. The first
-// call of a task also counts the task and its pauses.
+// demandVector is the work that calls give a server: prompt tokens, prompt tokens that no earlier call had, output
+// tokens, input² for the attention of the prefill, and input × output for the attention of the decode steps. In
+// [Sample], the first call of a task also counts the task and its pauses.
 type demandVector [7]float64
 
 // The indexes in a demandVector of the values that belong to a whole task.
@@ -36,8 +36,8 @@ func (d demandVector) dot(other demandVector) (sum float64) {
 	return sum
 }
 
-// convertToDeviations turns the demands of calls into the fractions by which they exceed their means. Those that
-// vary most and decide least are scaled down.
+// convertToDeviations replaces each component of the calls' demands by its relative deviation from the mean. The
+// components that vary most and matter least get a smaller weight.
 func convertToDeviations(calls []demandVector) {
 	weights := demandVector{1, 1, 1, 0.25, 0.25, taskCountIndex: 0.25, taskPauseIndex: 1}
 	var total demandVector
@@ -54,15 +54,15 @@ func convertToDeviations(calls []demandVector) {
 	}
 }
 
-// taskBundle holds tasks that keep their distances from each other.
+// taskBundle holds tasks that are reordered as a unit, so that they keep their distances from each other.
 type taskBundle struct {
 	taskIndexes      []int // ascending
 	numConversations int
 	deviation        demandVector // summed over all its calls
 }
 
-// balanceBundles orders bundles so that the deviations of any contiguous range nearly cancel. The result does not
-// depend on the order in which they come.
+// balanceBundles orders bundles so that the deviations of any contiguous range nearly cancel. Their initial order
+// matters only among bundles with equal deviations.
 func balanceBundles(bundles []*taskBundle) {
 	slices.SortStableFunc(bundles, func(a, b *taskBundle) int {
 		return cmp.Or(
@@ -92,7 +92,7 @@ func balanceHalves(bundles, scratch []*taskBundle) {
 		scratch[middle+i] = second
 	}
 
-	copy(bundles, scratch[:2*middle]) // one without a partner stays last
+	copy(bundles, scratch[:2*middle]) // with an odd number, the last bundle stays in place
 	balanceHalves(bundles[:middle], scratch)
 	balanceHalves(bundles[middle:], scratch)
 }
@@ -102,7 +102,8 @@ func balanceHalves(bundles, scratch []*taskBundle) {
 func mostTypicalRange(prefixSums []demandVector, length int) (first int) {
 	minError := math.Inf(1)
 	for i, sum := range prefixSums {
-		deviation := prefixSums[(i+length)%len(prefixSums)].plusScaled(-1, sum) // the deviations of a whole round cancel
+		// The deviations of a whole round sum to 0, so this also holds for a range that wraps around.
+		deviation := prefixSums[(i+length)%len(prefixSums)].plusScaled(-1, sum)
 		if squaredError := deviation.dot(deviation); squaredError < minError {
 			minError = squaredError
 			first = i

@@ -7,7 +7,7 @@ import (
 
 // Limits of the inference of conversations from prompts.
 const (
-	// A prefix after which this many prompts go their own way is common, like a system prompt.
+	// A prefix at whose end this many unrelated prompts diverge is common, like a system prompt.
 	minCommonForks = 4
 	// A block that at most this many prompts have used is private to one conversation.
 	maxPrivateUses = 8
@@ -16,8 +16,8 @@ const (
 // conversation holds the indices of tasks that are copied or dropped together, in order of release.
 type conversation []int
 
-// groupConversations groups the tasks, in order of their first release. From then on a copy keeps only the
-// content that its conversation shares with others.
+// groupConversations groups the tasks into conversations, ordered by their first release. It also updates the pool, so
+// that a copy keeps only the content that its conversation shares with other conversations.
 //
 // Single calls belong together if they name one session, or else if their prompts continue each
 // other. Any other task is a conversation by itself.
@@ -58,20 +58,21 @@ func (p *Pool) groupConversations() (conversations []conversation) {
 	return conversations
 }
 
-// forkPoint is the place where a prompt leaves the earlier ones: a depth in blocks, on the path of the
-// task that got there first.
+// forkPoint is the place where a prompt diverges from the earlier prompts: a depth in blocks, on the path of the task
+// that got there first.
 type forkPoint struct{ firstTask, depth int }
 
-// findPredecessors returns for each task the earlier one that it continues, or its own index. The candidate
-// is the last to have used the deepest known block of its prompt. It counts unless the prompts part
-// after a common prefix, or merely share a much used one.
+// findPredecessors returns for each task the index of the earlier task that it continues, or else its own index. The
+// candidate is the last task to have used the deepest matching block of the prompt. It is rejected if the prompts
+// diverge at the end of a common prefix, or merely share a much used prefix. A call that names its session gets no
+// predecessor here.
 func (p *Pool) findPredecessors() []int {
 	type users struct{ first, last, count int }
 	var trie tasks.Trie[users]
 	previous := make([]int, len(p.tasks))
 	numBlocks := make([]int, len(p.tasks))
 	forks := make([]forkPoint, len(p.tasks))
-	numUnrelated := map[forkPoint]int{} // prompts that leave there and are no longer than the one before
+	numUnrelated := map[forkPoint]int{} // prompts that diverge there and do not look like a next turn
 
 	for i, t := range p.tasks {
 		previous[i] = i

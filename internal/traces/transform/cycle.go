@@ -10,23 +10,23 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Cycle is an endless repetition of independent calls, in an order in which any contiguous range stands for all of
-// them. Calls that reuse each other's prompts keep their distances, counted in calls, so a cache of any
-// size has about the hits that it has on the trace. Goroutines may share a Cycle.
+// Cycle is an endless repetition of independent calls, ordered so that any contiguous range is representative of all
+// calls. Calls that reuse each other's prompts keep their distances, counted in calls, so a cache of any size has about
+// the hits that it has on the trace. Goroutines may share a Cycle.
 type Cycle struct {
 	header     trace.Header
 	pool       *Pool
 	entries    []cycleEntry   // of one round
 	prefixSums []demandVector // the sum of the deviations before each entry
 
-	meanNewTokens float64 // the mean of the tokens that a prompt is the first to have
-	reuseDistance int     // the distance within which nearly all reuse lies
+	meanNewTokens float64 // the mean number of tokens in a prompt that no earlier prompt had
+	reuseDistance int     // the distance, in calls, that covers nearly all reuse
 }
 
 // cycleEntry is a call's position in a round. laps says how many rounds earlier its bundle began.
 type cycleEntry struct{ call, position, laps int }
 
-// NewCycle arranges a trace that has calls, all of them independent.
+// NewCycle builds the cycle of a trace. The trace must have at least one call, and its calls must be independent.
 func NewCycle(t trace.Trace) (*Cycle, error) {
 	pool, err := Load(t)
 	if err != nil {
@@ -45,11 +45,11 @@ func NewCycle(t trace.Trace) (*Cycle, error) {
 		demands[i] = demandOf(float64(n.InputTokens), newTokens, float64(n.OutputTokens))
 		cycle.meanNewTokens += newTokens
 
-		// Without any reuse, the content decides nothing and only takes time to copy.
+		// Without any reuse, the content has no effect and only takes time to copy.
 		if pool.blockHasher != nil && cycle.reuseDistance == 0 {
 			n.Input = nil
 		}
-		pool.taskVocabulary(task) // so that copying writes nothing
+		pool.taskVocabulary(task) // fills the cache, so that copying only reads it
 	}
 	cycle.meanNewTokens /= float64(len(demands))
 
@@ -76,7 +76,8 @@ func NewCycle(t trace.Trace) (*Cycle, error) {
 	return cycle, nil
 }
 
-// promptReuse is the part of a prompt that earlier calls had, and the last of them to have had all of it.
+// promptReuse is the length of the prefix that a prompt shares with earlier calls, and the latest call that had this
+// whole prefix.
 type promptReuse struct{ tokens, sourceCall int }
 
 // findReuse returns the reuse of each call, and sets c.reuseDistance.
@@ -101,15 +102,15 @@ func (c *Cycle) findReuse() []promptReuse {
 		}
 	}
 
-	for left := int(math.Ceil(coveredFraction *
-		float64(totalHits))); left > 0; left -= hitsByDistance[c.reuseDistance] {
+	for left := int(math.Ceil(coveredFraction * float64(totalHits))); left > 0; left -= hitsByDistance[c.reuseDistance] {
 		c.reuseDistance++
 	}
 	return reuses
 }
 
-// bundleCalls groups the calls. A conversation stays whole. It joins the one from which it has much of its
-// first prompt, as questions about one document do, up to a number at which a further miss matters little.
+// bundleCalls groups the calls so that reordering keeps their reuse. A conversation stays whole, unless the trace has
+// no reuse. If over half of its first prompt comes from another conversation, as with questions about one document, it
+// joins that conversation's bundle. Bundles are capped at a size at which one more miss matters little.
 func (c *Cycle) bundleCalls(reuses []promptReuse, deviations []demandVector) (bundles []*taskBundle) {
 	const minReusedFraction, maxConversations = 0.5, 32
 	pool := c.pool
@@ -136,13 +137,13 @@ func (c *Cycle) bundleCalls(reuses []promptReuse, deviations []demandVector) (bu
 // Len returns the number of calls of a round.
 func (c *Cycle) Len() int { return len(c.entries) }
 
-// Warming returns the calls after which an empty cache of so many tokens has the hits that it keeps.
+// Warming returns how many calls an empty cache with a capacity of tokens needs to reach its steady hit rate.
 func (c *Cycle) Warming(tokens float64) int {
 	return int(min(float64(c.reuseDistance), math.Ceil(tokens/max(1, c.meanNewTokens))))
 }
 
-// Stretch returns the calls of a closed loop that starts in its steady state. Each slot first gets the
-// rest of a call that is under way. Then follow the calls of the warm-up, and those to measure.
+// Stretch returns the calls of a closed loop that starts in its steady state. Each slot first gets the rest of a call
+// that is under way. The warm-up and the measurement follow, with warmUp and measured as their numbers of calls.
 func (c *Cycle) Stretch(slots, warmUp, measured int) trace.Trace {
 	first := mostTypicalRange(c.prefixSums, measured) + c.Len() - warmUp%c.Len()
 	inFlight := c.inFlightCalls(slots, first+warmUp, measured)
@@ -196,15 +197,16 @@ type inFlightCall struct {
 	generatedTokens int32
 }
 
-// inFlightCalls lays the outputs of a range of calls end to end, and places one slot in each of equal parts. So a call
-// gets the fraction of the slots that its length gives it in a long run, and calls of equal length do not end in waves.
+// inFlightCalls picks the call that each slot has under way. It lays the outputs of numCalls calls from position first
+// end to end, cuts them into one equal part per slot, and picks a point in each part. Calls thus occupy slots in
+// proportion to their output lengths, as in a long run, and calls of equal length do not end in waves.
 func (c *Cycle) inFlightCalls(slots, first, numCalls int) (inFlight []inFlightCall) {
 	outputAt := func(i int) (call int, tokens float64) {
 		call = c.entries[(first+i)%c.Len()].call
 		return call, float64(max(1, c.pool.tasks[call].Nodes[0].OutputTokens))
 	}
 
-	// The fractions of successive slots spread evenly between 0 and 1.
+	// The fractional parts of the multiples of an irrational number spread evenly between 0 and 1.
 	fraction := func(irrational float64) float64 {
 		return math.Mod(float64(len(inFlight)+1)*irrational, 1)
 	}

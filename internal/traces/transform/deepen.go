@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// maxPromptTokens bounds a prompt that [Deepen] makes, in tokens.
+// maxPromptTokens limits the prompts that [Deepen] makes.
 const maxPromptTokens = 100_000_000
 
 // Deepen makes prompts and their shared prefixes factor times as long. As in AISimulate 0.13,
@@ -105,7 +105,7 @@ func (d deepener) mapPosition(node, position int32) int32 {
 		max(0, position-old.InputTokens)
 }
 
-// splitIDs replaces each id by factor ids. Where the product would overflow, they are hashes.
+// splitIDs replaces each id by factor new ids. Where id × factor would overflow, the new ids are hashes.
 func splitIDs(ids []uint64, factor uint64) (split []uint64) {
 	for _, id := range ids {
 		for k := range factor {
@@ -119,7 +119,7 @@ func splitIDs(ids []uint64, factor uint64) (split []uint64) {
 	return split
 }
 
-// fillBlocks gives private ids to the full blocks of a tail that was shorter than a block.
+// fillBlocks moves the full blocks of a lengthened tail, which had no ids, to the end of blocks. They get private ids.
 func fillBlocks(blocks, tail *token.Leaf) {
 	for ; tail.Length >= blocks.BlockSize; tail.Length -= blocks.BlockSize {
 		blocks.BlockIDs = append(blocks.BlockIDs, tasks.BlockID(tail.Stream, uint64(tail.Length)))

@@ -16,12 +16,12 @@ type timedCall struct {
 	prompt, context int
 }
 
-// ShowsConversations reports whether the lengths of a timed trace of single calls bear a sign of conversations. A turn's
-// prompt is the context of an earlier call and a little more. So prompts lie closer above the contexts of earlier calls
-// than above those of later ones, whereas unrelated calls look the same in both directions of time.
+// ShowsConversations reports whether the lengths in a timed trace of single calls suggest conversations. A turn's
+// prompt is the context of an earlier call and a little more. So prompts exceed the contexts of earlier calls by less
+// than they exceed the contexts of later calls, whereas unrelated calls look the same in both directions of time.
 //
-// This is a sign test at three standard errors, weighted by the prompts' tokens, for the pace of agents and for that
-// of people. Conversations can escape it if very many run at once.
+// This is a sign test at three standard errors, weighted by the prompts' tokens. It runs with a window of one minute
+// for agents, and of ten minutes for people. It can miss conversations if very many run at once.
 func ShowsConversations(t trace.Trace) (bool, error) {
 	const (
 		maxCalls       = 20_000
@@ -44,11 +44,7 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 			return false, err
 		}
 		n := &task.Nodes[0]
-		calls = append(calls, timedCall{
-			task.ReleaseMs,
-			int(n.InputTokens),
-			int(n.InputTokens) + int(n.OutputTokens),
-		})
+		calls = append(calls, timedCall{task.ReleaseMs, int(n.InputTokens), int(n.InputTokens) + int(n.OutputTokens)})
 	}
 
 	reversed := slices.Clone(calls)
@@ -73,7 +69,7 @@ func ShowsConversations(t trace.Trace) (bool, error) {
 }
 
 // minAddedTokens returns for each call the fewest tokens that its prompt adds to the context of a call that precedes it
-// in the list, within some time.
+// in the list and is at most withinMs away. The value is [math.MaxInt] if no such context fits in the prompt.
 func minAddedTokens(calls []timedCall, withinMs float64) []int {
 	added := make([]int, len(calls))
 	var contexts []int // sorted

@@ -34,7 +34,7 @@ type Change struct {
 }
 
 // Diff compares tasks with equal ids by their native encoding, so the traces may be in different
-// formats. It holds a in memory.
+// formats. It holds the first trace in memory.
 func Diff(a, b trace.Trace) (*Difference, error) {
 	tasksOfA, err := tasks.All(a)
 	if err != nil {
@@ -91,11 +91,7 @@ func (d *Difference) compareTask(task string, a, b []string) {
 		node := cmp.Or(x.Get("id").Str, y.Get("id").Str)
 		changes := diffJSON("", x, y)
 		if x.Exists() != y.Exists() {
-			changes = []Change{{
-				Field: "nodes",
-				A:     strconv.Itoa(len(a) - 1),
-				B:     strconv.Itoa(len(b) - 1),
-			}}
+			changes = []Change{{Field: "nodes", A: strconv.Itoa(len(a) - 1), B: strconv.Itoa(len(b) - 1)}}
 		}
 		if len(changes) > 0 {
 			changes[0].Task, changes[0].Node = task, node
@@ -117,8 +113,7 @@ func diffJSON(path string, a, b gjson.Result) (changes []Change) {
 
 		// A key of both objects comes up twice. Deleting it makes the second comparison find nothing.
 		for _, key := range append(a.Get("@keys").Array(), b.Get("@keys").Array()...) {
-			changes = append(changes, diffJSON(strings.TrimPrefix(path+"."+key.Str, "."),
-				x[key.Str], y[key.Str])...)
+			changes = append(changes, diffJSON(strings.TrimPrefix(path+"."+key.Str, "."), x[key.Str], y[key.Str])...)
 			delete(x, key.Str)
 			delete(y, key.Str)
 		}

@@ -10,19 +10,19 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Excerpt holds the parts of a long log that stand for all of it.
+// Excerpt holds parts of a long log that together represent all of it.
 type Excerpt struct {
-	// Sample has the sessions that begin in one minute of every so many, with the gaps closed. It keeps the
-	// rates and the curve of the log, but its peak is short, and so hides a slight overload.
+	// Sample has the sessions that begin in one minute out of every N, with the gaps closed. It keeps the rates and the
+	// load curve of the log, but its peak is short, and so hides a slight overload.
 	Sample Part
-	// Peak is the busiest hour as it was. It stands for the hours with at least 90 % of its tokens.
+	// Peak is the busiest hour, without sampling. It represents the hours with at least 90 % of its tokens.
 	Peak Part
-	// Bursts has the minutes far above that hour's mean, which a sample would hit or miss by chance. The
-	// other parts lack them.
+	// Bursts has the minutes far above the busiest hour's mean, which a sample would hit or miss by chance. The other
+	// parts lack these minutes.
 	Bursts Part
 }
 
-// Part is a trace that stands for a fraction of a log's traffic. The zero Part stands for none.
+// Part is a trace that represents the fraction Share of a log's traffic. The zero Part represents no traffic.
 type Part struct {
 	Trace trace.Trace
 	Share float64
@@ -30,15 +30,15 @@ type Part struct {
 
 const minutesPerHour = 60
 
-// NewExcerpt reads a log twice. minuteMs is the time of the log that a run plays in a minute.
+// NewExcerpt makes the excerpt of a log, which it reads twice. The sample takes one minute from each group of stride
+// minutes. minuteMs is the time of the log that a run plays in a minute.
 func NewExcerpt(t trace.Trace, stride int, minuteMs float64) (*Excerpt, error) {
 	report := t.Report()
 	minuteOf := func(task *trace.Task) int { return int((task.ReleaseMs - report.FirstMs) / minuteMs) }
 	tokensByMinute := make([]float64, int((report.LastMs-report.FirstMs)/minuteMs)+1)
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
-			tokensByMinute[minuteOf(task)] += float64(task.Nodes[i].InputTokens) +
-				float64(task.Nodes[i].OutputTokens)
+			tokensByMinute[minuteOf(task)] += float64(task.Nodes[i].InputTokens) + float64(task.Nodes[i].OutputTokens)
 		}
 		return nil
 	})
@@ -84,7 +84,7 @@ func NewExcerpt(t trace.Trace, stride int, minuteMs float64) (*Excerpt, error) {
 	}, err
 }
 
-// JobExcerpt returns the excerpt of a batch job, which is a sample of one task of every so many.
+// JobExcerpt returns the excerpt of a batch job, which samples one task from each group of stride tasks.
 func JobExcerpt(t trace.Trace, stride int) (*Excerpt, error) {
 	var sample []*trace.Task
 	seen := 0
@@ -102,18 +102,19 @@ func partOf(t trace.Trace, selected []*trace.Task, fraction float64) Part {
 	return Part{Pooled(trace.Of(t.Header(), selected...)), fraction}
 }
 
-// isSampled picks one number of every so many. Its place changes, so that it keeps in step with no periodic job.
+// isSampled picks one number from each group of stride consecutive numbers. The place within the group varies, so that
+// the sample does not fall in step with a periodic job.
 func isSampled(number, stride int) bool {
 	_, place := math.Modf(float64(goldenFraction * float64(number/stride)))
 	return number%stride == int(place*float64(stride))
 }
 
-// sumOfFirst adds up the tokens of at most so many minutes.
 func sumOfFirst(tokens []float64, minutes int) float64 {
 	return lists.Sum(tokens[:min(minutes, len(tokens))])
 }
 
-// busiestHour returns its first minute, and the fraction of the tokens in hours that are nearly as busy.
+// busiestHour takes the tokens by minute. It returns the first minute of the busiest hour, and the fraction of all
+// tokens that lies in hours that are nearly as busy.
 func busiestHour(tokens []float64) (start int, fraction float64) {
 	const nearlyAsBusy = 0.9
 	hourlyTokens := make([]float64, len(tokens))
@@ -124,14 +125,15 @@ func busiestHour(tokens []float64) (start int, fraction float64) {
 	maxTokens := slices.Max(hourlyTokens)
 	for _, n := range hourlyTokens {
 		if n >= nearlyAsBusy*maxTokens {
-			fraction += n / minutesPerHour // so many hours contain each minute
+			fraction += n / minutesPerHour // each minute is part of 60 overlapping hours
 		}
 	}
 	return slices.Index(hourlyTokens, maxTokens), max(fraction, maxTokens) / sumOfFirst(tokens, len(tokens))
 }
 
-// cutBursts marks the minutes of each burst, with one before it and two in which its queue drains, and clears
-// their tokens. Bursts with over half of all tokens are the usual traffic, and stay.
+// cutBursts marks the minutes of each burst, plus one minute before it and two in which its queue drains, and clears
+// their tokens. If these minutes hold over half of all tokens, they are the usual traffic, and none is marked or
+// cleared.
 func cutBursts(tokens []float64) []bool {
 	const farAbove = 1.5
 	start, _ := busiestHour(tokens)

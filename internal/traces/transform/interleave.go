@@ -5,7 +5,7 @@ import "math"
 // Interleave is [Pool.Scale] for tasks whose times will be drawn, so that only their order counts. The
 // pool's tasks must be evenly spaced. The copies of a conversation are spread evenly through the order.
 //
-// That would blur a change of the traffic over time, such as longer prompts at night. If keepsDrift is set, the
+// Spreading would blur a change of the traffic over time, such as longer prompts at night. If keepsDrift is set, the
 // trace is therefore cut into blocks of some hundred conversations, and each copy stays in its original's block.
 func (p *Pool) Interleave(factor float64, seed uint64, keepsDrift bool) (*Scaled, error) {
 	const minConversations, maxDriftBlocks = 200, 20
@@ -16,8 +16,7 @@ func (p *Pool) Interleave(factor float64, seed uint64, keepsDrift bool) (*Scaled
 	conversations := p.groupConversations()
 	blockMs := math.Inf(1)
 	if blocks := min(maxDriftBlocks, len(conversations)/minConversations); keepsDrift && blocks > 1 {
-		blockMs = (p.tasks[len(p.tasks)-1].ReleaseMs - p.tasks[0].ReleaseMs) /
-			float64(blocks)
+		blockMs = (p.tasks[len(p.tasks)-1].ReleaseMs - p.tasks[0].ReleaseMs) / float64(blocks)
 	}
 
 	s, err := p.scale(conversations, factor, seed, blockMs)
@@ -27,8 +26,8 @@ func (p *Pool) Interleave(factor float64, seed uint64, keepsDrift bool) (*Scaled
 	return s, err
 }
 
-// Origins starts a pass like that of [Scaled.Source]. Each call returns the index of the next task's
-// original, and the number of the copy; the original is 0. It must not be called after the last task.
+// Origins starts a pass in the order of [Scaled.Source]. Each call of the result returns the index of the next task's
+// original, and the number of the copy, which is 0 for the original. It must not be called after the last task.
 func (s *Scaled) Origins() func() (task, number int) {
 	next := s.inReleaseOrder()
 	return func() (int, int) {

@@ -73,7 +73,8 @@ func (m *mixedTrace) noteNames(i int, t *trace.Task) {
 	}
 }
 
-// mergeHeaders merges the headers. The block size is the greatest common divisor of the traces' block sizes.
+// mergeHeaders sets m.Head, whose block size is the greatest common divisor of the traces' block sizes. It sets m.Apart
+// if their block ids are not comparable.
 func (m *mixedTrace) mergeHeaders(labels []string) error {
 	first := m.traces[0].Header()
 	merged := &m.Head
@@ -112,7 +113,7 @@ func (m *mixedTrace) mergeHeaders(labels []string) error {
 			continue
 		}
 
-		// Block ids are comparable between traces only if they are global and stand for the same kind of block.
+		// Block ids are comparable between traces only if they are global and denote the same kind of block.
 		firstWithBlocks, numWithBlocks = cmp.Or(firstWithBlocks, &other), numWithBlocks+1
 		hasLocalIDs := cmp.Or(other.IDs, trace.IDsGlobal) != trace.IDsGlobal
 		hasOtherBlocks := other.BlockSize != firstWithBlocks.BlockSize ||
@@ -180,9 +181,7 @@ func (m *mixedTrace) reblock(i int, node *trace.Node) {
 	leaf := pieces[0]
 	size := m.Head.BlockSize
 	newTokens := int(node.InputTokens - node.Keep)
-	ids, scope :=
-		make([]uint64, (newTokens+size-1)/size),
-		tasks.BlockID(uint64(i), leaf.Scope)
+	ids, scope := make([]uint64, (newTokens+size-1)/size), tasks.BlockID(uint64(i), leaf.Scope)
 	for k := range ids {
 		id := token.Identity(node.ID) // identifies a tail without ids
 		if offset := k * size; offset < leaf.Length {
@@ -191,16 +190,10 @@ func (m *mixedTrace) reblock(i int, node *trace.Node) {
 		ids[k] = tasks.BlockID(scope+uint64(k*size%leaf.BlockSize), id)
 	}
 
-	node.Input = node.Input.Extend(
-		int(node.Keep),
-		token.Blocks(ids, size, newTokens, token.Identity("mix")),
-	)
+	node.Input = node.Input.Extend(int(node.Keep), token.Blocks(ids, size, newTokens, token.Identity("mix")))
 	if node.Output != nil && node.Output.Leaf().BlockIDs != nil {
 		node.Output = trace.BlockOutput(
-			tasks.BlockID(scope, node.Output.Leaf().BlockIDs[0]),
-			node.Output.Len(),
-			token.Identity("mix"),
-		)
+			tasks.BlockID(scope, node.Output.Leaf().BlockIDs[0]), node.Output.Len(), token.Identity("mix"))
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// pooledTrace is a trace that keeps what runs derive from it.
+// pooledTrace is a trace with a cache of the results that runs derive from it.
 type pooledTrace struct {
 	trace.Trace
 	resultsByName sync.Map // each value is a function that returns the result
@@ -18,7 +18,7 @@ type pooledTrace struct {
 // Finding them often takes longer than a run.
 func Pooled(t trace.Trace) trace.Trace { return &pooledTrace{Trace: t} }
 
-// Memoize returns the result of derive, which a [Pooled] trace keeps under a name. Nobody may change that result.
+// Memoize returns the result of derive. A [Pooled] trace caches it under name, so callers must not modify it.
 func Memoize[T any](t trace.Trace, name string, derive func() (T, error)) (T, error) {
 	pooled, ok := t.(*pooledTrace)
 	if !ok {
@@ -56,8 +56,8 @@ func LoadForCopies(t trace.Trace) (*Pool, error) {
 // KeptRoundsBytes limits the copies that a [Pooled] trace keeps for [LoadForRounds].
 const KeptRoundsBytes = 128 << 20
 
-// LoadForRounds returns the pool for [Pool.Repeated], sorted by compare unless that is nil. The runs of a [Pooled]
-// trace share the unsorted one, with the copies of its first rounds.
+// LoadForRounds returns the pool for [Pool.Repeated], sorted by compare if compare is not nil. The runs of a [Pooled]
+// trace share the unsorted pool, with the copies of its first rounds.
 func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, error) {
 	// Sorting changes the pool, so a sorted one must not be shared.
 	if pooled, ok := t.(*pooledTrace); ok && compare != nil {
@@ -75,10 +75,7 @@ func LoadForRounds(t trace.Trace, compare func(a, b *trace.Task) int) (*Pool, er
 			slices.SortStableFunc(p.tasks, compare)
 		}
 		if _, ok := t.(*pooledTrace); ok {
-			p.cachedRounds = make(
-				[]atomic.Pointer[trace.Task],
-				p.Len()*int(KeptRoundsBytes/max(1, p.CopyBytes())),
-			)
+			p.cachedRounds = make([]atomic.Pointer[trace.Task], p.Len()*int(KeptRoundsBytes/max(1, p.CopyBytes())))
 		}
 		return p, nil
 	})

@@ -13,21 +13,21 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// A preamble is the system prompt and the tool definitions with which a prompt begins. Copies keep the part
-// of it that the users of a trace have in common, and all of it if there is only one. A trace has its text, but
-// not its tokens: their number is estimated from the preamble's fraction of the call's bytes.
+// A preamble is the system prompt and the tool definitions with which a prompt begins. Copies keep the part that the
+// users of a trace have in common, or the whole preamble if there is only one user. A trace has the preamble's text but
+// not its length in tokens, which is estimated from the preamble's fraction of the call's bytes.
 type preamble struct {
 	system, tools   string
 	maxByteFraction float64 // its largest fraction of a call's bytes; that call gives the best estimate
 	estimatedTokens int
-	maxTokens       int // what its shortest prompt leaves for it
+	maxTokens       int // the length of its shortest prompt, less minTokensAfterPreamble
 
 	owner       int    // the conversation that has it, or severalOwners
 	commonBytes int    // its leading bytes that copies keep
 	commonID    uint64 // identifies those common bytes
 }
 
-// severalOwners stands for more than one conversation.
+// severalOwners is the owner of content that more than one conversation has.
 const severalOwners = -1
 
 // minTokensAfterPreamble allows for a message, and the template around it.
@@ -43,8 +43,8 @@ func (p *preamble) commonTokens() int {
 	return p.totalTokens() * p.commonBytes / (len(p.system) + len(p.tools))
 }
 
-// commonPrefixBytes returns the length of the text with which two preambles begin. Chat templates differ in
-// where they put the tools, so these count only after the same system prompt.
+// commonPrefixBytes returns the length of the text with which both preambles begin. Chat templates differ in where they
+// put the tools, so the tools count only if the system prompts are equal.
 func commonPrefixBytes(a, b *preamble) int {
 	x := a.system
 	y := b.system
@@ -64,7 +64,7 @@ func commonPrefixBytes(a, b *preamble) int {
 // callOpening is the text with which a call begins.
 type callOpening struct {
 	system, tools string
-	totalBytes    int // size of the call's whole text; 0 if that continues another call's
+	totalBytes    int // size of the call's whole text; 0 if the call continues another call's messages
 }
 
 // readOpening reads the field `messages` of a call. earlier holds the task's previous calls by id.
@@ -126,8 +126,8 @@ func leadingSystem(messages gjson.Result) (text string) {
 // preambleSet holds the preambles of a trace by their system prompt and tools.
 type preambleSet map[[2]string]*preamble
 
-// addTask returns the preamble of each node of a task; nil for one that has none. Their lengths are final when
-// all tasks have been seen.
+// addTask adds the preambles of a task to s, and returns them by node, with nil for a node without one. The result is
+// nil if no node has one. The estimated lengths are final once all tasks have been added.
 func (s preambleSet) addTask(t *trace.Task) []*preamble {
 	var byNode []*preamble
 	var earlier map[string]callOpening
@@ -154,7 +154,7 @@ func (s preambleSet) addTask(t *trace.Task) []*preamble {
 	return byNode
 }
 
-// refineEstimate improves the estimate with a call that has the preamble.
+// refineEstimate updates the estimated length of p from a call that begins with p.
 func (p *preamble) refineEstimate(n *trace.Node, o callOpening) {
 	p.maxTokens = min(p.maxTokens, int(n.InputTokens)-minTokensAfterPreamble)
 	if o.totalBytes == 0 {
@@ -166,7 +166,6 @@ func (p *preamble) refineEstimate(n *trace.Node, o callOpening) {
 	}
 }
 
-// findPreambles finds the preamble of every call that has one.
 func (p *Pool) findPreambles() {
 	set := preambleSet{}
 	p.preambles = map[*trace.Task][]*preamble{}
@@ -197,10 +196,7 @@ func (p *Pool) comparePreambles() {
 
 	// Sorting brings the preambles with the longest common beginnings next to each other.
 	slices.SortFunc(distinct, func(a, b *preamble) int {
-		return cmp.Or(
-			strings.Compare(a.system, b.system),
-			strings.Compare(a.tools, b.tools),
-		)
+		return cmp.Or(strings.Compare(a.system, b.system), strings.Compare(a.tools, b.tools))
 	})
 	hasOneUser := p.hasOneUser()
 	for i, pre := range distinct {
@@ -209,14 +205,12 @@ func (p *Pool) comparePreambles() {
 			pre.commonBytes = max(commonWithOthers(distinct, i, -1), commonWithOthers(distinct, i, +1))
 		}
 		system := pre.system[:min(pre.commonBytes, len(pre.system))]
-		pre.commonID = tasks.BlockID(
-			token.Identity(system),
-			token.Identity(pre.tools[:pre.commonBytes-len(system)]),
-		)
+		pre.commonID = tasks.BlockID(token.Identity(system), token.Identity(pre.tools[:pre.commonBytes-len(system)]))
 	}
 }
 
-// commonWithOthers compares one of the sorted preambles with the nearest in a direction that another user has.
+// commonWithOthers returns the leading bytes that sorted[i] has in common with the nearest preamble of another owner.
+// step is the direction of the search, −1 or +1.
 func commonWithOthers(sorted []*preamble, i, step int) int {
 	for k := i + step; k >= 0 && k < len(sorted); k += step {
 		if sorted[k].owner != sorted[i].owner {
@@ -231,8 +225,9 @@ func (p *Pool) hasOneUser() bool {
 	return !slices.ContainsFunc(p.conversationByTask, func(c int) bool { return c != p.conversationByTask[0] })
 }
 
-// markPreamblesShared counts the common part of each preamble as shared. The token ids of several users need no such
-// estimate. Where another conversation shares about as many blocks, that length is exact and stands.
+// markPreamblesShared counts the common part of each preamble as shared. This estimate is not needed for prompts with
+// token ids if the trace has several users. It also does not replace a length measured from blocks that is nearly as
+// long or longer, since that length is exact.
 func (p *Pool) markPreamblesShared() {
 	const closeEnough = 0.9
 	p.comparePreambles()
@@ -255,8 +250,8 @@ func (p *Pool) markPreamblesShared() {
 	}
 }
 
-// GivePreamblesContent lets prompts that are known only by their length share their preamble too. A run
-// can play the result, but no format can hold it.
+// GivePreamblesContent lets prompts that are known only by their length share their preamble too. The result can be
+// played in a run, but not written in any trace format.
 func (p *Pool) GivePreamblesContent() {
 	for t, byNode := range p.preambles {
 		changed := false
@@ -290,7 +285,7 @@ func (p *preamble) content() *token.Seq {
 	return block(p.commonID, common).Extend(common, block(fullID, rest))
 }
 
-// isSynthetic reports whether a prompt that extends none is known only by its length.
+// isSynthetic reports whether a prompt is known only by its length and extends no other prompt.
 func isSynthetic(prompt *token.Seq) bool {
 	if prompt == nil {
 		return true

@@ -28,8 +28,8 @@ func (p *Pool) numUntimed() int {
 	})
 }
 
-// newTimeline makes blocks of about blockMs. With 0 each repetition of the trace has 20, or fewer so that a block
-// has 10 tasks on average. The span ends one mean gap after the last task.
+// newTimeline makes blocks of about blockMs. If blockMs is 0, each repetition of the trace gets 20 blocks, or fewer so
+// that a block has at least 10 tasks on average. The span ends one mean gap after the last task.
 func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeline {
 	untimed := p.numUntimed()
 	timed := p.tasks[untimed:]
@@ -45,12 +45,7 @@ func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeli
 	}
 	numBlocks = max(numBlocks, 1)
 
-	result := timeline{
-		0,
-		timed[0].ReleaseMs,
-		spanMs / float64(numBlocks),
-		make([][]int, numBlocks),
-	}
+	result := timeline{0, timed[0].ReleaseMs, spanMs / float64(numBlocks), make([][]int, numBlocks)}
 	for i, c := range conversations {
 		if c[0] < untimed {
 			result.numUnplaced++
@@ -62,8 +57,8 @@ func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeli
 	return result
 }
 
-// shiftWithinSpan returns the shift of a conversation. It is shiftMs unless later tasks would then leave the span
-// and thin out the load: the start then wraps around within the time that leaves room for them.
+// shiftWithinSpan returns shiftMs, unless that shift would push the later tasks of c past the end of the span and so
+// thin out the load. In that case the start wraps around within the part of the span that leaves room for all of c.
 func (t *timeline) shiftWithinSpan(p *Pool, c conversation, shiftMs float64) float64 {
 	startMs, lastMs := p.spanOf(c)
 	roomMs, atMs :=
@@ -103,20 +98,19 @@ type Resampled struct {
 	Local  bool // each block was drawn from its neighbours
 }
 
-// Resample fills the span of the trace with blocks of time drawn with replacement (a block
-// bootstrap), so bursts survive. A block brings the conversations that start in it. Without times it
-// draws single conversations. One that is drawn again is a fresh copy.
+// Resample fills the span of the trace with blocks of time drawn with replacement (a block bootstrap), so bursts
+// survive. A block brings the conversations that start in it. Untimed conversations are drawn one by one. A
+// conversation that is drawn again becomes a fresh copy.
 //
-// A load curve would not survive that, so the blocks of such a trace are shorter, and each is drawn from
-// its neighbours (the local block bootstrap of Paparoditis and Politis, 2002).
+// Such draws would destroy a load curve, so a trace with one gets shorter blocks by default, and each is drawn from its
+// neighbours (the local block bootstrap of Paparoditis and Politis, 2002).
 func (p *Pool) Resample(seed uint64, blockMs float64) (trace.Source, Resampled) {
 	const localBlocks, neighbours = 200, 2
 	conversations := p.groupConversations()
 	times, random := p.newTimeline(conversations, 0), arrival.NewRand(seed, "resample")
 	isLocal := times.followsCurve()
 	if isLocal && blockMs == 0 {
-		blockMs = times.blockMs * float64(len(times.blocks)) /
-			float64(min(localBlocks, len(p.tasks)/10))
+		blockMs = times.blockMs * float64(len(times.blocks)) / float64(min(localBlocks, len(p.tasks)/10))
 	}
 	if blockMs > 0 {
 		times = p.newTimeline(conversations, blockMs)
@@ -126,12 +120,8 @@ func (p *Pool) Resample(seed uint64, blockMs float64) (trace.Source, Resampled) 
 	var planned []plannedCopy
 	addCopy := func(i int, shiftMs float64) {
 		numCopies[i]++
-		planned = p.appendCopies(
-			planned,
-			conversations[i],
-			numCopies[i],
-			times.shiftWithinSpan(p, conversations[i], shiftMs),
-		)
+		planned = p.appendCopies(planned, conversations[i], numCopies[i],
+			times.shiftWithinSpan(p, conversations[i], shiftMs))
 	}
 
 	for range times.numUnplaced {

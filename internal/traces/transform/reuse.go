@@ -46,10 +46,11 @@ func ReuseOf(t trace.Trace) (float64, error) {
 	return float64(r.numHits) / float64(max(1, r.numBlocks)), err
 }
 
-// CopiedReuse compares the prompt tokens that a cache without a limit would hold for a trace and for its copies.
+// CopiedReuse compares the prefix hits that an unlimited cache has on a trace and on its copies.
 type CopiedReuse struct {
 	Recorded, Copied float64 // as fractions of all prompt tokens
-	// Explained is the fraction that copies gain by preambles that several users had. More users would gain it too.
+	// Explained is the part of the copies' gain in hit rate that comes from preambles which several users have.
+	// Additional real users would have this gain too.
 	Explained  float64
 	HasOneUser bool
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// rewriteTask gives the nodes of task new names and content, and keeps them consistent: a prompt still starts
-// with the context that it extends. content receives the pieces that a call adds, prompt first and
-// then output, with their position in the call's context. Synthetic tokens are derived again from the
-// call's new name, except for sharedStreams, which reach content as they are.
+// rewriteTask gives the nodes of task new names and content, and keeps them consistent: a prompt still starts with the
+// context that it extends. mapLeaf receives the pieces that a call adds, prompt first and then output, with their
+// position in the call's context. Synthetic tokens are derived again from the call's new name, except for
+// sharedStreams, which are passed to mapLeaf unchanged.
 func rewriteTask(
 	task *trace.Task,
 	rename func(string) string,
@@ -53,7 +53,7 @@ func rewriteTask(
 
 func sameName(name string) string { return name }
 
-// renameNode renames a node, its session, and the references to other calls in its messages.
+// renameNode renames a node, its session, and the calls that `extends` and `output_of` name in its messages.
 func renameNode(n *trace.Node, rename func(string) string) {
 	n.ID = rename(n.ID)
 	if n.Session != "" {
@@ -72,8 +72,7 @@ func renameNode(n *trace.Node, rename func(string) string) {
 	for _, r := range references {
 		if r.Str != "" && r.Index > 0 && rename(r.Str) != r.Str {
 			quoted, _ := json.Marshal(rename(r.Str)) // a string always marshals
-			d.Messages = slices.Concat(d.Messages[:r.Index],
-				quoted, d.Messages[r.Index+len(r.Raw):])
+			d.Messages = slices.Concat(d.Messages[:r.Index], quoted, d.Messages[r.Index+len(r.Raw):])
 		}
 	}
 }

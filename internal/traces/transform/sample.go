@@ -7,9 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Sample returns about size tasks whose calls and pauses have the means of the whole trace, for users
-// to repeat. Each is followed by a copy, so that further copies keep what it shares with the tasks that
-// are left out. A trace that is no larger than that stays whole.
+// Sample picks up to size tasks whose calls and pauses have about the means of the whole trace, for users to repeat. It
+// returns each together with a copy, so that further copies keep what the task shares with the tasks that are left out.
+// A trace of at most 2 × size tasks stays whole.
 func Sample(t trace.Trace, size int) (trace.Trace, error) {
 	if t.Report().Tasks <= 2*size {
 		return t, nil
@@ -106,8 +106,8 @@ func mostTypicalBundles(bundles []*taskBundle, size int) []*taskBundle {
 	}
 	for i := range min(size, maxExchanged) {
 		for k := size; k < len(bundles); k++ {
-			if newSum := sum.plusScaled(-1, bundles[i].deviation).plusScaled(1, bundles[k].deviation); newSum.dot(newSum) <
-				sum.dot(sum) {
+			if newSum := sum.plusScaled(-1, bundles[i].deviation).
+				plusScaled(1, bundles[k].deviation); newSum.dot(newSum) < sum.dot(sum) {
 				sum = newSum
 				bundles[i], bundles[k] = bundles[k], bundles[i]
 			}

@@ -17,11 +17,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Scaled is a trace with a multiple of its conversations. It makes each copy when a pass reaches it.
+// Scaled is a trace whose number of conversations is multiplied by a factor. It makes each copy when the copy is read.
 //
-// Copy k of all conversations is rotated by one offset within each steady period, which keeps the
-// span and the peaks of the load. Offsets depend only on the seed and k, and so does the order in
-// which a fraction takes the conversations. A larger factor therefore holds every smaller one.
+// Copy k of all conversations is rotated by one offset within each steady period, which keeps the span and the peaks of
+// the load. The offsets do not depend on the factor, nor does the order in which a fractional factor picks
+// conversations. The result for a larger factor therefore contains the result for every smaller one.
 type Scaled struct {
 	pool           *Pool
 	factor         float64
@@ -44,8 +44,8 @@ func (e *FactorError) Error() string {
 	return usererr.Invalid("the factor", e.Factor, e.Want).Error()
 }
 
-// Scale repeats each conversation factor times. A fraction repeats that part of the conversations,
-// and of their tokens. blockMs is the longest steady period; 0 chooses one.
+// Scale repeats each conversation factor times. The fractional part of factor repeats that fraction of the
+// conversations, and of their tokens. blockMs is about the longest steady period, or 0 for a default.
 func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (*Scaled, error) {
 	if err := p.checkFactor(factor); err != nil {
 		return nil, err
@@ -102,9 +102,7 @@ func (p *Pool) ranksByTokens(conversations []conversation) []int {
 		}
 	}
 
-	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Compare(tokens[b], tokens[a])
-	})
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(tokens[b], tokens[a]) })
 	rank := make([]int, len(conversations))
 	for r, i := range order {
 		rank[i] = r
@@ -113,7 +111,7 @@ func (p *Pool) ranksByTokens(conversations []conversation) []int {
 }
 
 // ranksByRepetition is [Pool.ranksByTokens] within each repetition of the trace. The ranks of the later repetitions
-// begin at random numbers, so a fraction takes its own sample from each, and the same part of each.
+// begin at random numbers, so a fractional factor takes a different sample of about the same size from each repetition.
 func (p *Pool) ranksByRepetition(conversations []conversation, seed uint64) []int {
 	const maxFirstRank = 1 << 20
 	byRepetition := make([][]conversation, p.repetitions)
@@ -141,23 +139,20 @@ func (s *Scaled) phase(k int) float64 {
 	return arrival.NewRand(s.seed, "scale.phase\x00"+strconv.Itoa(k)).Float64()
 }
 
-// goldenFraction is the golden ratio less 1. The fractions of any run of its multiples are spread evenly.
+// goldenFraction is the golden ratio less 1. The fractional parts of its consecutive multiples are spread evenly.
 const goldenFraction = 0.6180339887498949
 
-// rotation returns the fraction of a period by which copy k is rotated in it.
+// rotation returns how far copy k is rotated within a period, as a fraction of the period's length.
 func (s *Scaled) rotation(k, period int) float64 {
 	if s.hasEvenOffsets {
 		_, fraction := math.Modf(float64(goldenFraction * float64(k)))
 		return fraction
 	}
-	return arrival.NewRand(
-		uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(period),
-		"scale.turn",
-	).Float64()
+	return arrival.NewRand(uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(period), "scale.turn").Float64()
 }
 
-// hasCopy reports whether copy k of a conversation exists; the original is 0. The multiples of the golden
-// ratio are spread evenly over any run of ranks, so a fraction takes long and short ones alike.
+// hasCopy reports whether copy k of conversation c exists; the original is copy 0. The multiples of the golden ratio
+// are spread evenly over any range of size ranks, so a fractional factor picks long and short conversations alike.
 func (s *Scaled) hasCopy(c, k int, phase float64) bool {
 	_, place := math.Modf(phase + float64(goldenFraction*float64(s.sizeRanks[c])))
 	return place < s.factor-float64(k)
@@ -172,7 +167,7 @@ type copyCursor struct {
 	turn               int32 // the index of task in its conversation
 }
 
-// visitCopies visits the first task of each copy that starts in a period. Period −1 stands for the
+// visitCopies visits the first task of each copy that starts in a period. Period −1 means the
 // conversations that no rotation moves.
 func (s *Scaled) visitCopies(period int, visit func(copyCursor)) {
 	first, end := 0, s.numUnplaced
@@ -195,19 +190,19 @@ func (s *Scaled) visitCopies(period int, visit func(copyCursor)) {
 	}
 }
 
-// shiftMs returns how far a rotation moves a conversation. It stays within the part of its period from
-// which its later tasks fit the span, or else they would thin out the load.
+// shiftMs returns how far a rotation moves a conversation. The start stays early enough in its period for the later
+// tasks to fit in the span, since tasks beyond the end would thin out the load.
 func (s *Scaled) shiftMs(period *steadyPeriod, c conversation, rotation float64) float64 {
 	startMs, lastMs := s.pool.spanOf(c)
 	lengthMs := min(period.toMs, s.endMs-(lastMs-startMs)) - period.fromMs
 	if !(lengthMs > 0) {
 		return 0
 	}
-	return arrival.Micros(period.fromMs +
-		math.Mod(startMs-period.fromMs+float64(rotation*lengthMs), lengthMs) - startMs)
+	return arrival.Micros(
+		period.fromMs + math.Mod(startMs-period.fromMs+float64(rotation*lengthMs), lengthMs) - startMs)
 }
 
-// atTurn returns the cursor at another task of its conversation.
+// atTurn returns cursor moved to the given turn of its conversation.
 func (s *Scaled) atTurn(cursor copyCursor, turn int) copyCursor {
 	task := s.conversations[cursor.conversation][turn]
 	cursor.turn, cursor.task = int32(turn), int32(task)
@@ -231,7 +226,7 @@ func (s *Scaled) Source() trace.Source {
 	})
 }
 
-// inReleaseOrder starts a pass over the cursors of the tasks. It reports false after the last.
+// inReleaseOrder returns a function that yields the cursor of each task in turn, and false after the last.
 func (s *Scaled) inReleaseOrder() func() (copyCursor, bool) {
 	var queue minheap.Of[copyCursor]
 	s.visitCopies(-1, queue.Push)
@@ -268,7 +263,7 @@ func (c copyCursor) Before(b copyCursor) bool {
 	) < 0
 }
 
-// Report returns the report of the original trace with the totals of this one. It makes no copy.
+// Report returns the report of the original trace with the totals of the scaled one. It copies no tasks.
 func (s *Scaled) Report(original *trace.Report) trace.Report {
 	report := *original
 	report.Tasks = 0

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// MoveLengths returns a trace of single calls without content, with the mean lengths of its prompts and answers
-// moved by a number of standard errors. No call grows beyond a context.
+// MoveLengths takes a trace of single calls without content, and moves the mean lengths of its prompts and answers by
+// standardErrors. A call that would not fit in context tokens is scaled down.
 func MoveLengths(t trace.Trace, standardErrors float64, context int) (trace.Trace, error) {
 	allTasks, err := tasks.All(t)
 	if err != nil || len(allTasks) < 2 {
@@ -25,8 +25,8 @@ func MoveLengths(t trace.Trace, standardErrors float64, context int) (trace.Trac
 			m.Add(float64(length(&task.Nodes[0])))
 		}
 		const grain = 1e6 // so that the last bits of Exp, which differ between machines, do not count
-		return math.Round(grain*math.Exp(standardErrors*m.Std()/max(1, m.Mean)/
-			math.Sqrt(float64(len(allTasks)-1)))) / grain
+		return math.Round(
+			grain*math.Exp(standardErrors*m.Std()/max(1, m.Mean)/math.Sqrt(float64(len(allTasks)-1)))) / grain
 	}
 	promptFactor := factorOf(func(n *trace.Node) int32 { return n.InputTokens })
 	answerFactor := factorOf(func(n *trace.Node) int32 { return n.OutputTokens })
@@ -42,17 +42,17 @@ func MoveLengths(t trace.Trace, standardErrors float64, context int) (trace.Trac
 	return trace.Of(t.Header(), allTasks...), nil
 }
 
-// A prompt may continue one that came between these times earlier.
+// A prompt may continue one that arrived between minTurnMs and maxTurnMs earlier.
 const (
 	minTurnMs = 10e3
 	maxTurnMs = 60e3
 )
 
-// continuedBlockSize is the tokens for which one id of an [AssumeConversations] trace stands.
+// continuedBlockSize is the tokens per block id in the result of [AssumeConversations].
 const continuedBlockSize = 64
 
 // AssumeConversations gives content to a trace of single calls that has only lengths. Each prompt continues the longest
-// shorter one of 10 to 60 s before that no other has continued.
+// shorter prompt that arrived 10 to 60 s earlier and has not been continued yet.
 func AssumeConversations(t trace.Trace) trace.Trace {
 	head := t.Header()
 	head.Depth = trace.Blocks
@@ -71,7 +71,7 @@ func AssumeConversations(t trace.Trace) trace.Trace {
 	}
 }
 
-// promptLinker holds the prompts that no other has continued.
+// promptLinker holds the prompts that have not been continued yet.
 type promptLinker struct {
 	tooRecent  []sentPrompt // sorted by time
 	candidates []sentPrompt // sorted by length
@@ -83,7 +83,6 @@ type sentPrompt struct {
 	atMs float64
 }
 
-// numShorter counts the candidates below a length.
 func (l *promptLinker) numShorter(tokens int) int {
 	return sort.Search(len(l.candidates), func(i int) bool {
 		return l.candidates[i].Len() >= tokens
@@ -92,13 +91,8 @@ func (l *promptLinker) numShorter(tokens int) int {
 
 // takePredecessor removes and returns the prompt that a new one continues, or nil.
 func (l *promptLinker) takePredecessor(tokens int, atMs float64) *token.Seq {
-	for ; len(l.tooRecent) > 0 &&
-		l.tooRecent[0].atMs < atMs-minTurnMs; l.tooRecent = l.tooRecent[1:] {
-		l.candidates = slices.Insert(
-			l.candidates,
-			l.numShorter(l.tooRecent[0].Len()+1),
-			l.tooRecent[0],
-		)
+	for ; len(l.tooRecent) > 0 && l.tooRecent[0].atMs < atMs-minTurnMs; l.tooRecent = l.tooRecent[1:] {
+		l.candidates = slices.Insert(l.candidates, l.numShorter(l.tooRecent[0].Len()+1), l.tooRecent[0])
 	}
 
 	for i := l.numShorter(tokens) - 1; i >= 0; i-- {

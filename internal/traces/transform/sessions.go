@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// JoinSessions returns a trace in memory in which the single calls of each session form one task, as a
-// request log does not have them. The task has the id and the release of its first call.
+// JoinSessions returns a trace in memory in which the single calls of each session form one task, whereas a request log
+// has a task for each call. The task has the id and the release of its first call.
 func JoinSessions(t trace.Trace) (trace.Trace, error) {
 	type session struct {
 		task   *trace.Task
@@ -52,10 +52,11 @@ func sessionOf(t *trace.Task) string {
 	return t.Nodes[0].Session
 }
 
-// appendTurn adds a call that arrived gapMs after the task's last one. It keeps the pause after that
-// call if its duration was recorded. Otherwise it keeps the gap, but waits for the answer.
+// appendTurn adds a call that arrived gapMs after the task's last call. If the last call's duration was recorded, the
+// new call keeps its pause after the answer. Otherwise it keeps the gap between the arrivals, but also waits for the
+// answer.
 func appendTurn(t *trace.Task, n trace.Node, gapMs float64) {
-	if !(gapMs > 0) { // untimed calls have none
+	if !(gapMs > 0) { // NaN for untimed calls
 		gapMs = 0
 	}
 

@@ -5,10 +5,10 @@ import (
 	"sort"
 )
 
-// steadyPeriod is a time in which conversations start at an even rate, as far as their number can tell.
+// steadyPeriod is an interval in which conversations start at a constant rate, as far as a statistical test can tell.
 type steadyPeriod struct {
 	fromMs, toMs float64
-	first, end   int // its conversations
+	first, end   int // the range of the conversations that start in it
 }
 
 // Limits of the division of a block.
@@ -31,18 +31,14 @@ func (t *timeline) steadyPeriods(p *Pool, conversations []conversation) (periods
 
 	for b, block := range t.blocks {
 		if len(block) > 0 {
-			periods = steadyPeriod{
-				t.edgeMs(b),
-				t.edgeMs(b + 1),
-				block[0],
-				block[0] + len(block),
-			}.divide(startsMs, periods)
+			periods = steadyPeriod{t.edgeMs(b), t.edgeMs(b + 1), block[0], block[0] + len(block)}.
+				divide(startsMs, periods)
 		}
 	}
 	return periods
 }
 
-// divide cuts a period until its parts are even, and appends those that have a start.
+// divide cuts p recursively until each part has an even rate, and appends the parts in which conversations start.
 func (p steadyPeriod) divide(startsMs []float64, periods []steadyPeriod) []steadyPeriod {
 	if p.first == p.end {
 		return periods

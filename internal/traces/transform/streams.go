@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// findSharedStreams returns the streams of synthetic tokens that several tasks have. No file holds such tasks. They
-// come from the prefixes of a benchmark, or from a session whose calls were made tasks of their own.
+// findSharedStreams returns the streams of synthetic tokens that several tasks have. No trace file can hold such
+// streams. They come from the prefixes of a benchmark, or from a session whose calls were made tasks of their own.
 func findSharedStreams(allTasks []*trace.Task) map[uint64]bool {
 	firstTaskByStream := map[uint64]*trace.Task{}
 	sharedStreams := map[uint64]bool{}

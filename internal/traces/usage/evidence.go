@@ -1,13 +1,13 @@
 package usage
 
-// Evidence counts the calls of one model by what they show about its input count. Field names do not
-// always tell whether that count includes the cached tokens, but a model is logged in one way.
+// Evidence counts the calls of one model by what they show about its input count. Field names do not always tell
+// whether that count includes the cached tokens, but all calls of a model are logged the same way.
 type Evidence struct {
-	Cached    int32 // calls with cached tokens whose names leave the question open
-	Corrected int32 // those whose own counts add the cached tokens to the input
-	Proofs    int32 // those of them that rounding does not explain
+	Cached    int32 // calls with cached tokens whose field names leave the question open
+	Corrected int32 // calls among Cached whose counts suggest that the input excludes the cached tokens
+	Proofs    int32 // calls among Corrected for which rounding cannot be the cause
 
-	// Calls whose total has the cached tokens beside the input, and calls whose total does not.
+	// Calls whose total is input + output + cached tokens, and calls whose total is input + output.
 	numCacheApart, numCacheIncluded int32
 }
 
@@ -49,12 +49,12 @@ func (e *Evidence) Add(other Evidence) {
 	e.numCacheIncluded += other.numCacheIncluded
 }
 
-// CacheApart reports whether the input counts of all calls lack the cached tokens. That takes proof
-// from one call in a hundred, so that a damaged row does not decide, and totals that agree.
+// CacheApart reports whether the model's input counts exclude the cached tokens. At least one call in a hundred must
+// prove it, so that a damaged row does not decide, and the calls' totals must not contradict each other.
 func (e *Evidence) CacheApart() bool {
 	mixed := e.numCacheApart > 0 && e.numCacheIncluded > 0
 	return e.Proofs > 0 && 100*int64(e.Proofs) >= int64(e.Cached) && !mixed
 }
 
-// Sure reports whether most calls prove it, and more than one.
+// Sure reports whether at least half of the counted calls, and at least two, prove [Evidence.CacheApart].
 func (e *Evidence) Sure() bool { return e.Proofs > 1 && e.Proofs >= e.Cached-e.Proofs }

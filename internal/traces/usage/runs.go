@@ -9,9 +9,9 @@ type Run struct {
 	Compaction bool   // it summarized the conversation, and the next run starts from the summary
 }
 
-// Runs reads usage.iterations of Anthropic's Messages API. The usage around that list adds up some
-// of its entries and omits others, such as an advisor's or a compaction's, so it describes no call.
-// Runs returns nil unless several entries have a prompt and an output.
+// Runs reads usage.iterations of Anthropic's Messages API. The enclosing usage object adds up some of the entries and
+// omits others, such as an advisor's or a compaction's, so it describes no single call. Runs returns nil unless several
+// entries have a prompt and an output.
 func Runs(iterations gjson.Result) (runs []Run) {
 	if !iterations.IsArray() {
 		return nil
@@ -21,11 +21,7 @@ func Runs(iterations gjson.Result) (runs []Run) {
 		var r Report
 		r.Add(entry)
 		if t := r.Tokens(); t.Prompt > 0 && t.Output > 0 {
-			runs = append(runs, Run{
-				t,
-				entry.Get("model").Str,
-				entry.Get("type").Str == "compaction",
-			})
+			runs = append(runs, Run{t, entry.Get("model").Str, entry.Get("type").Str == "compaction"})
 		}
 	}
 

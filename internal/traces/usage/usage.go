@@ -36,8 +36,7 @@ func (r *Report) Add(object gjson.Result) {
 			v := object.Get(p.paths[kind])
 			isCount := v.Type == gjson.Number && v.Num >= 0 && v.Num <= math.MaxInt32
 			// The first provider's field that is present counts, unless it is 0 and a later one is not.
-			if isCount && (part.reportedBy[kind] == nil ||
-				(part.counts[kind] == 0 && v.Num > 0)) {
+			if isCount && (part.reportedBy[kind] == nil || (part.counts[kind] == 0 && v.Num > 0)) {
 				part.counts[kind], part.reportedBy[kind] = int64(v.Num), p
 			}
 		}
@@ -83,8 +82,8 @@ func (r *Report) Tokens() Tokens {
 	restOfTotal := func() int64 { return counts[totalCount] - counts[inputCount] - counts[outputCount] }
 	isCacheApart := r.CacheApart || r.excludedFromInput(cacheReadCount) || r.excludedFromInput(cacheWriteCount)
 
-	// An input count that should include the cached tokens evidently does not if it is smaller than they are, or if
-	// they, and not the reasoning tokens, are what the total has left over.
+	// An input count that should include the cached tokens evidently does not in two cases: it is smaller than the
+	// cached count, or the rest of the total equals the cached count but not the reasoning count.
 	inputLacksCache := cachedTokens > counts[inputCount] ||
 		(restOfTotal() == cachedTokens && restOfTotal() != counts[reasoningCount])
 	corrected := !isCacheApart && r.reportedBy[inputCount] != nil && cachedTokens > 0 && inputLacksCache
@@ -94,12 +93,11 @@ func (r *Report) Tokens() Tokens {
 
 	// Likewise, add the reasoning tokens to an output count that lacks them.
 	switch p := r.reportedBy[reasoningCount]; {
-	case p != nil &&
-		(p.excludesReasoning ||
-			counts[reasoningCount] > counts[outputCount] ||
-			restOfTotal() == counts[reasoningCount]):
+	case p != nil && (p.excludesReasoning ||
+		counts[reasoningCount] > counts[outputCount] || restOfTotal() == counts[reasoningCount]):
 		counts[outputCount] += counts[reasoningCount]
-	case p == nil && r.reportedBy[inputCount] == &providers[0] && restOfTotal() > 0: // Gemini's reasoning shows in the total only
+	case p == nil && r.reportedBy[inputCount] == &providers[0] && restOfTotal() > 0:
+		// Gemini's OpenAI-compatible endpoint shows the reasoning tokens only in the total.
 		counts[outputCount] += restOfTotal()
 	}
 

@@ -15,22 +15,22 @@ import (
 // maxStartTag limits the search for a start tag, in tokens.
 const maxStartTag = 8
 
-// budgetMembers returns the undocumented members that make the server dictate the tokens of endTag once it
-// has generated those of startTag (common/reasoning-budget.cpp).
+// budgetMembers returns the undocumented request members that make the server dictate the tokens of endTag once it has
+// generated the tokens of startTag (common/reasoning-budget.cpp).
 func budgetMembers(startTag, endTag string) map[string]any {
 	return map[string]any{"reasoning_budget_tokens": 0, "reasoning_budget_message": "",
 		"reasoning_budget_start_tag": startTag, "reasoning_budget_end_tag": endTag}
 }
 
-// findBudget returns the request members that make the server dictate most of an output, or nil. numSampled is the
-// number of first tokens that are still sampled under the grammar, and that form the start tag. For each later token,
-// the grammar checks only the dictated one. Tags are text, so findBudget looks for the shortest start tag at which the
-// server tokenizes both parts into the recorded tokens.
+// findBudget returns the request members that make the server dictate most of an output, or nil if it finds none.
+// numSampled counts the leading tokens that are still sampled under the grammar: the start tag, or the whole output if
+// members is nil. At each later step, the grammar checks only the dictated token. Tags are text, so findBudget looks
+// for the shortest start tag at which the server tokenizes both parts into the recorded tokens.
 func (f *Forcer) findBudget(ctx context.Context, tokens []token) (members map[string]any, numSampled int, err error) {
 	text := textOf(tokens)
 	for n := 1; f.hasBudget && n < len(tokens) && n <= maxStartTag; n++ {
 		head := tokens[:n]
-		// The model may spell a character of the start tag with other tokens, and the server then misses the tag. If
+		// The model may produce a character of the start tag with other tokens, and the server then misses the tag. If
 		// the tag's text occurs again in the output, the dictation would start there, in the wrong place.
 		mayStartLate := splitRuns(head) != nil && strings.LastIndex(text, textOf(head)) > 0
 		if mayStartLate {
@@ -51,9 +51,9 @@ func (f *Forcer) findBudget(ctx context.Context, tokens []token) (members map[st
 	return nil, len(tokens), nil
 }
 
-// probeBudget learns two things from one request: whether a reasoning budget dictates tokens, and which tokens end a
-// generation, because with ignore_eos the server lists those among its logit biases. The prompt ends with the start
-// tag, to test that the server disregards it there. A server that did not would dictate tokens where the grammar
+// probeBudget learns two things from one completion: whether a reasoning budget dictates tokens, and which tokens end a
+// generation. With ignore_eos, the server lists the end tokens among its logit biases. The prompt ends with the start
+// tag, to test that the server ignores a tag in the prompt. Otherwise the server would dictate tokens where the grammar
 // forbids them.
 func (f *Forcer) probeBudget(ctx context.Context) error {
 	const startTag, endTag = "a", "b c"

@@ -30,13 +30,13 @@ type Forcer struct {
 	preparedByIDs map[string]preparedOutput // the key is the ids as text
 }
 
-// preparedOutput holds the members of one output, without braces, or why it has none.
+// preparedOutput holds the JSON members that force one output, without braces, or the error from building them.
 type preparedOutput struct {
 	members []byte
 	err     error
 }
 
-// New examines a server whose vocabulary has size ids. It sends no grammar.
+// New probes a server, without sending a grammar, and returns its Forcer.
 func New(ctx context.Context, post Post, vocabularySize int) (*Forcer, error) {
 	f := &Forcer{
 		vocabulary:    &vocabulary{post: post, size: vocabularySize, pieceByID: map[uint32]string{}},
@@ -45,7 +45,8 @@ func New(ctx context.Context, post Post, vocabularySize int) (*Forcer, error) {
 	return f, f.probeBudget(ctx)
 }
 
-// Prepare makes all lookups for an output. Its error is a [Refusal], unless a lookup failed.
+// Prepare builds and caches the members that force an output, for which it looks up tokens on the server. Its error is
+// a [Refusal], unless a lookup failed.
 func (f *Forcer) Prepare(ctx context.Context, output []uint32) error {
 	key := fmt.Sprint(output)
 	f.mu.Lock()
@@ -86,8 +87,8 @@ func (f *Forcer) buildMembers(ctx context.Context, output []uint32) ([]byte, err
 		return nil, err
 	}
 
-	// A finished grammar allows only end tokens. A server that was started with --ignore-eos would forbid those, so the
-	// request turns that off.
+	// A finished grammar allows only end tokens. A server that was started with --ignore-eos would forbid end tokens,
+	// so the request turns ignore_eos off.
 	request := map[string]any{"grammar": buildGrammar(listed, runs), "logit_bias": bias, "ignore_eos": false}
 	maps.Copy(request, budget)
 	object, _ := json.Marshal(request) // strings and numbers cannot fail

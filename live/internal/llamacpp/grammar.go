@@ -32,8 +32,9 @@ func grammarTokens(tokens []token) ([]token, error) {
 	return tokens, nil
 }
 
-// tokenRun is the tokens [from, to), of which the first completes no character. llama.cpp rejects such a token even if
-// the grammar lists its id. So the grammar also offers text, the characters of the run, as an alternative.
+// tokenRun is the range [from, to) of an output's tokens, of which the first completes no character. llama.cpp rejects
+// such a token even if the grammar lists its id. So the grammar also offers the run's characters (text) as an
+// alternative.
 type tokenRun struct {
 	from, to int
 	text     string
@@ -61,7 +62,7 @@ func splitRuns(tokens []token) (runs []tokenRun) {
 	return runs
 }
 
-// cutCharacters cuts bytes after their last whole character.
+// cutCharacters splits bytes after the last complete UTF-8 character.
 func cutCharacters(bytes string) (complete, rest string) {
 	n := 0
 	for utf8.FullRuneInString(bytes[n:]) {
@@ -82,7 +83,8 @@ func overlaps(text, piece string) bool {
 	return false
 }
 
-// buildGrammar returns the GBNF that allows the tokens, and in a run any others with the same bytes.
+// buildGrammar returns a GBNF grammar that allows the tokens in order. Within a run, it also allows any other tokens
+// with the same bytes.
 func buildGrammar(tokens []token, runs []tokenRun) string {
 	var b strings.Builder
 	b.WriteString(`root ::= ""`)

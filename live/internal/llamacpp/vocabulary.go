@@ -27,7 +27,7 @@ func textOf(tokens []token) string {
 	return text.String()
 }
 
-// vocabulary is what the server has shown of its tokens.
+// vocabulary looks up tokens on the server, and caches their bytes.
 type vocabulary struct {
 	post        Post
 	size        int
@@ -35,7 +35,8 @@ type vocabulary struct {
 	pieceByID   map[uint32]string
 }
 
-// lookUpTokens looks up the bytes of ids. Only /tokenize shows bytes that are part of a character.
+// lookUpTokens returns the ids with their bytes. Only /tokenize reveals the bytes of a token with an incomplete
+// character.
 func (v *vocabulary) lookUpTokens(ctx context.Context, ids []uint32) (tokens []token, err error) {
 	for _, id := range ids {
 		if int64(id) >= int64(v.size) {

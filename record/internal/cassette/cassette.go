@@ -38,7 +38,8 @@ type Cassette struct {
 	reportedDiffs         map[[2]uint64]bool // differences that a match has reported
 	recordedFields        map[string]bool    // the names of the request fields that any recorded call has
 	dates                 recordedDates
-	// comparesRest is set if the recording has what [wire.Part].Rest stands for. A rebuilt response lacks that.
+	// comparesRest is set if [wire.Part].Rest is compared: the content of an assistant message besides its text and
+	// tool arguments. Traces and older call logs do not have all of that content.
 	comparesRest bool
 	// FromTrace is set if the answers are rebuilt from a trace's text.
 	FromTrace bool
@@ -50,12 +51,12 @@ type Cassette struct {
 type recordedCall struct {
 	name, session string
 	request
-	toolIDsDigest, samplingDigest uint64 // digests of the tool call ids and the engines' own sampling parameters
+	toolIDsDigest, samplingDigest uint64 // see [matchKeys]
 	response                      Answer
 	playedCh                      chan struct{} // closed once it is played
 }
 
-// add adds a call whose request is complete.
+// add indexes a call, whose request must already have its messages and tools.
 func (c *Cassette) add(call *recordedCall) {
 	if c.calls == nil {
 		c.byContent = map[uint64][]*recordedCall{}
@@ -173,10 +174,8 @@ func (c *Cassette) Take(parsed *wire.Request, session string, tolerant bool, now
 		return nil, fmt.Errorf("the recording has this request %s (call %s), and every response has been played",
 			human.Plural(len(sameContent), "time"), sameContent[0].name)
 	case call != nil:
-		return nil, fmt.Errorf(
-			"%w; --tolerant accepts that",
-			mismatchError(call, dates.remainingDifferences(differences)),
-		)
+		return nil, fmt.Errorf("%w; --tolerant accepts that",
+			mismatchError(call, dates.remainingDifferences(differences)))
 	case tolerant && len(c.byPosition[keys.position]) > 0:
 		return nil, fmt.Errorf("the request is at the position of call %s, and every response there has been played",
 			c.byPosition[keys.position][0].name)
@@ -193,7 +192,7 @@ func (c *Cassette) Take(parsed *wire.Request, session string, tolerant bool, now
 }
 
 // dropUnrecordedState removes from a request the fields that name a conversation on the server, if no recorded call has
-// them, as in older recordings. It reports whether it removed any.
+// them, as in older recordings.
 func (c *Cassette) dropUnrecordedState(incoming *request) (dropped bool) {
 	for _, name := range []string{"thread", previousField} {
 		if _, has := incoming.fields[name]; has && !c.recordedFields[name] {
@@ -204,7 +203,8 @@ func (c *Cassette) dropUnrecordedState(incoming *request) (dropped bool) {
 	return dropped
 }
 
-// dropUnrecordedRest leaves only the text and the arguments of a request's responses, if the recording has no more.
+// dropUnrecordedRest clears [wire.Part].Rest in a request's messages, unless comparesRest is set. Assistant messages
+// are then compared only by their text and tool arguments.
 func (c *Cassette) dropUnrecordedRest(r *request) {
 	if c.comparesRest {
 		return
@@ -216,7 +216,8 @@ func (c *Cassette) dropUnrecordedRest(r *request) {
 	}
 }
 
-// rankUnplayed returns the calls that are left: first those with these tool call ids, then those of the session.
+// rankUnplayed returns the unplayed calls, sorted first by whether they match toolIDsDigest, and then by whether they
+// match session.
 func rankUnplayed(calls []*recordedCall, toolIDsDigest uint64, session string) []*recordedCall {
 	calls = slices.DeleteFunc(slices.Clone(calls), (*recordedCall).isPlayed)
 	slices.SortStableFunc(calls, func(a, b *recordedCall) int {
@@ -236,8 +237,8 @@ func mismatchRank(differs bool) int {
 	return 0
 }
 
-// closestUnplayed returns the unplayed call that is most like a request: one with its tool call ids, then one with
-// the fewest differences, then one of its session, then the first.
+// closestUnplayed returns the unplayed call that is most like a request. It prefers a call with the request's tool call
+// ids, then the fewest differing bytes, then the same session, then the earliest in the recording.
 func closestUnplayed(
 	calls []*recordedCall, incoming *request, toolIDsDigest uint64, session string,
 ) (best *recordedCall, differences []requestDiff) {
@@ -263,8 +264,8 @@ func closestUnplayed(
 	return best, differences
 }
 
-// completeTolerantMatch completes a tolerant match. It lists the differences not yet reported, puts the request's ids
-// and paths into the response, and names the unplayed calls that ran at the same time.
+// completeTolerantMatch lists the differences not yet reported, puts the request's ids and paths into the response, and
+// names the unplayed calls that ran at the same time.
 func (c *Cassette) completeTolerantMatch(match *Match, call *recordedCall, differences []requestDiff) {
 	match.Inexact = len(differences) > 0
 	for _, d := range differences {
@@ -320,7 +321,6 @@ func (c *Cassette) noMatchError(incoming *request, dates dateMatcher) error {
 	return mismatchError(closest, closestDiffs)
 }
 
-// mismatchError returns the error for a request that differs from a call.
 func mismatchError(closest *recordedCall, diffs []requestDiff) error {
 	const maxShown = 3
 	var lines []string

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// dateLayouts are the spellings of a date, in the notation of package time. # stands for an ordinal's suffix.
+// dateLayouts are the recognized date formats, in the notation of package time. # marks an ordinal's suffix.
 var dateLayouts = func() (layouts []string) {
 	dates := []string{"2006-01-02", "2006/01/02", "01/02/2006", "1/2/2006", "02/01/2006", "2/1/2006"}
 	for _, month := range []string{"January", "Jan", "Jan."} {
@@ -43,15 +43,14 @@ var (
 		23: "rd",
 		31: "st",
 	}
-	// dateContinuation matches the rest of a number or a word, or a year. A date that such text follows is only part of
-	// a date.
+	// dateContinuation matches the rest of a number or a word, or a year. If such text follows a matched date, the
+	// match is incomplete and does not count.
 	dateContinuation = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
 )
 
 // formatDate formats a day in one of the dateLayouts.
 func formatDate(day time.Time, layout string) string {
-	return strings.Replace(day.Format(layout), "#",
-		cmp.Or(ordinalSuffixes[day.Day()], "th"), 1)
+	return strings.Replace(day.Format(layout), "#", cmp.Or(ordinalSuffixes[day.Day()], "th"), 1)
 }
 
 // daysAround returns the day of a time in UTC and its neighbours, which cover all time zones.
@@ -60,7 +59,7 @@ func daysAround(t time.Time) []time.Time {
 	return []time.Time{day.AddDate(0, 0, -1), day, day.AddDate(0, 0, 1)}
 }
 
-// recordedDates maps each spelling of the days around a recording to the layouts that give it.
+// recordedDates maps each formatted date of the days around a recording to the layouts that produce it.
 type recordedDates map[string][]string
 
 // datesOf returns the dates of the calls of a recording. There are none if its start is unknown.
@@ -91,8 +90,7 @@ func (dates recordedDates) dateAt(text string, offset int) (date string, start i
 	const maxDateLen = len("Wednesday, the 22nd of September, 2027")
 	for from := max(0, offset-maxDateLen); from <= offset; from++ {
 		inNumber := from > 0 && '0' <= text[from-1] && text[from-1] <= '9'
-		for to := max(offset, from+len(date)+1); !inNumber &&
-			to <= min(len(text), from+maxDateLen); to++ {
+		for to := max(offset, from+len(date)+1); !inNumber && to <= min(len(text), from+maxDateLen); to++ {
 			if dates[text[from:to]] != nil && !dateContinuation.MatchString(text[to:]) {
 				date, start = text[from:to], from
 			}
@@ -109,7 +107,7 @@ type dateMatcher struct {
 	api           wire.API
 }
 
-// afterCurrentDate returns what follows the current date at the start of a text, if it has one of the layouts.
+// afterCurrentDate cuts a date within a day of now, in one of the layouts, from the start of text.
 func (m dateMatcher) afterCurrentDate(text string, layouts []string) (rest string, found bool) {
 	for _, layout := range layouts {
 		for _, day := range daysAround(m.now) {
@@ -170,13 +168,13 @@ func (m dateMatcher) withoutDateChanges(d requestDiff) (_ requestDiff, differs b
 	return d, d.parts[0].Digest != recorded.Digest
 }
 
-// jsonString returns a text as the JSON of a part has it.
+// jsonString encodes a text as it appears in the canonical JSON of a message part.
 func jsonString(text string) string {
 	raw, _ := json.Marshal(text) // a string always encodes
 	return wire.CanonicalJSON(string(raw))
 }
 
-// remainingDifferences returns what is left of differences without their changes of date.
+// remainingDifferences returns the differences that remain when changes of date are ignored.
 func (m dateMatcher) remainingDifferences(diffs []requestDiff) (remaining []requestDiff) {
 	for _, d := range diffs {
 		if rest, differs := m.withoutDateChanges(d); differs {

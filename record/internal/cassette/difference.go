@@ -17,7 +17,10 @@ import (
 // requestDiff is a part of a request that does not match the recording.
 type requestDiff struct {
 	label, gotText, recordedText string
-	parts                        [2]*messagePart // the request's and the recorded one; nil for a field, and for a part that one side lacks
+
+	// parts[0] is the request's part, and parts[1] the recorded one. Both are nil if a field differs, and one is nil if
+	// that side lacks the part.
+	parts [2]*messagePart
 }
 
 // differences compares a request with a recorded one: first its fields, by name, and then its messages.
@@ -72,7 +75,7 @@ func (p positionedPart) before(other positionedPart) bool {
 	if p.turn != other.turn {
 		return p.turn < other.turn
 	}
-	return p.toolCallKey == 0 && other.toolCallKey != 0 // p is no tool result, and other is one
+	return p.toolCallKey == 0 && other.toolCallKey != 0 // p is not a tool result, and other is one
 }
 
 func (p positionedPart) json() string {
@@ -82,10 +85,8 @@ func (p positionedPart) json() string {
 	return p.Raw
 }
 
-// commonPrefixLen returns the length of the common prefix in bytes.
 func (d requestDiff) commonPrefixLen() (n int) {
-	for n < min(len(d.gotText), len(d.recordedText)) &&
-		d.gotText[n] == d.recordedText[n] {
+	for n < min(len(d.gotText), len(d.recordedText)) && d.gotText[n] == d.recordedText[n] {
 		n++
 	}
 	return n
@@ -111,8 +112,7 @@ func (d requestDiff) messageTexts() (got, recorded string) {
 	if d.parts[0] == nil || d.parts[1] == nil {
 		return "", ""
 	}
-	return strings.Join(d.parts[0].texts(), "\n"),
-		strings.Join(d.parts[1].texts(), "\n")
+	return strings.Join(d.parts[0].texts(), "\n"), strings.Join(d.parts[1].texts(), "\n")
 }
 
 // hasStructuredMessage reports whether either message is more than a role and a string.
@@ -124,7 +124,7 @@ func (d requestDiff) hasStructuredMessage() bool {
 	})
 }
 
-// key identifies a difference, however later requests spell its messages.
+// key identifies a difference, even if later requests encode its messages differently.
 func (d requestDiff) key() [2]uint64 {
 	if d.parts[0] != nil && d.parts[1] != nil {
 		return [2]uint64{d.parts[0].Digest, d.parts[1].Digest}

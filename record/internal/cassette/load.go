@@ -36,8 +36,9 @@ type exchange struct {
 	SamplingVersion int `json:"sampling_version,omitempty"`
 }
 
-// AppendExchange appends the "exchange" field of a call's line in the call log. tape is the call's response as JSON, or nil.
-// The tape and the messages are copied without encoding them again, because they are most of the log.
+// AppendExchange appends the value of the "exchange" field of a call's line in the call log. tape is the call's
+// response as JSON, or nil. The tape and the messages are copied without encoding them again, because they are most of
+// the log.
 func AppendExchange(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 	exch := exchange{Session: c.Who.Session, Sampling: c.Sampling, SamplingVersion: c.SamplingVersion, Other: c.Other}
 	var messages []json.RawMessage
@@ -81,7 +82,6 @@ func AppendExchange(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 	return append(dst, '}')
 }
 
-// callLogRow is a line of the call log.
 type callLogRow struct {
 	Seq                       int64
 	Node, API, Model, Outcome string
@@ -95,8 +95,8 @@ type callLogRow struct {
 	messages                  []message
 }
 
-// isPlayable reports whether the client received the taped response and acted on it. Error responses
-// are played; broken connections are not.
+// isPlayable reports whether the row has a response that the client received and acted on. Error responses are played,
+// but a response that broke off and was retried is not.
 func (r *callLogRow) isPlayable() bool {
 	reachedClient := r.Outcome == journal.Done || r.Status >= 400 || r.LeftOut != "retried"
 	return r.Exchange.Answer != nil && reachedClient
@@ -209,7 +209,7 @@ func FromTrace(t trace.Trace) (*Cassette, error) {
 	return c, err
 }
 
-// callFromNode converts a node to a call. requestsByNode holds the requests that it may extend.
+// callFromNode rebuilds a call from a node's text. requestsByNode holds the earlier requests that the node may extend.
 func callFromNode(node *trace.Node, model string, requestsByNode map[string]request) *recordedCall {
 	details, text := node.Details, gjson.ParseBytes(node.Details.Messages)
 	api, base := cmp.Or(text.Get("api").Str, string(wire.Chat)), requestsByNode[text.Get("extends").Str]

@@ -27,8 +27,8 @@ func EncodeEvent(name, data []byte) []byte {
 	return append(text, '\n')
 }
 
-// rebuildTape synthesizes a response from a call's text and tool calls, for a call without a tape: a copy of the
-// response as it was sent. A rebuilt stream does not send its text token by token.
+// rebuildTape synthesizes a response from a call's text and tool calls, for a call whose original response (its tape)
+// was not kept. A rebuilt stream does not send its text token by token.
 func rebuildTape(c *journal.Call) *journal.Tape {
 	reply, build := gjson.ParseBytes(c.Talk.Reply), buildCompletion
 	switch wire.API(c.API) {
@@ -56,7 +56,7 @@ func rebuildTape(c *journal.Call) *journal.Tape {
 		tape.Add(c.EndMs, EncodeEvent([]byte(name), encode(e)))
 	}
 
-	// Only OpenAI's chat and completions APIs have unnamed events, and only their streams end with [DONE].
+	// Unnamed events come from buildCompletion, whose APIs end a stream with [DONE].
 	if name == "" {
 		tape.Add(c.EndMs, EncodeEvent(nil, []byte("[DONE]")))
 	}
@@ -123,7 +123,8 @@ func buildAnthropicMessage(c *journal.Call, reply gjson.Result) (body jsonObject
 	addBlock := func(start, content, delta jsonObject) {
 		i := len(blocks)
 		blocks = append(blocks, withMembers(start, content))
-		events = append(events, jsonObject{"type": "content_block_start", "index": i, "content_block": start},
+		events = append(events,
+			jsonObject{"type": "content_block_start", "index": i, "content_block": start},
 			jsonObject{"type": "content_block_delta", "index": i, "delta": delta},
 			jsonObject{"type": "content_block_stop", "index": i})
 	}
@@ -137,13 +138,11 @@ func buildAnthropicMessage(c *journal.Call, reply gjson.Result) (body jsonObject
 	}
 	for _, t := range reply.Get("tool_calls").Array() {
 		args := cmp.Or(t.Get("function.arguments").Str, "{}")
-		addBlock(jsonObject{
-			"type":  "tool_use",
-			"id":    t.Get("id").Str,
-			"name":  t.Get("function.name").Str,
-			"input": jsonObject{},
-		},
-			jsonObject{"input": chathistory.JSON(args)}, jsonObject{"type": "input_json_delta", "partial_json": args})
+		addBlock(
+			jsonObject{"type": "tool_use", "id": t.Get("id").Str,
+				"name": t.Get("function.name").Str, "input": jsonObject{}},
+			jsonObject{"input": chathistory.JSON(args)},
+			jsonObject{"type": "input_json_delta", "partial_json": args})
 	}
 
 	events = append(events,

@@ -128,7 +128,7 @@ func parseMessages(api string, list gjson.Result) (messages []message) {
 	return messages
 }
 
-// positionedPart is a part in its conversation.
+// positionedPart is a message part with its place in the conversation.
 type positionedPart struct {
 	*messagePart
 	messageNumber int // position of its message, from 1
@@ -168,7 +168,7 @@ func positionParts(list []message) (parts []positionedPart) {
 
 // matchKeys identify a request at several levels.
 type matchKeys struct {
-	content  uint64 // all that the model sees, except tool call ids and the next field's parameters
+	content  uint64 // all that the model sees, except tool call ids and the parameters in sampling
 	sampling uint64 // the sampling parameters that older recordings omit; content has the others
 	position uint64 // the task, the model's answers so far and the tool calls that have results
 	toolIDs  uint64 // the ids of the tool calls
@@ -211,10 +211,5 @@ func (r *request) matchKeys() matchKeys {
 			task = p.stableDigest
 		}
 	}
-	return matchKeys{
-		xxh3.Hash(content),
-		xxh3.Hash(sampling),
-		xxh3.Hash(add(position, task)),
-		xxh3.Hash(ids),
-	}
+	return matchKeys{xxh3.Hash(content), xxh3.Hash(sampling), xxh3.Hash(add(position, task)), xxh3.Hash(ids)}
 }

@@ -39,8 +39,8 @@ func stableDigest(text string) uint64 {
 // nameAlias is an id or a path that has changed since the recording.
 type nameAlias struct{ oldName, newName string }
 
-// volatileNames returns the ids and paths in a text, grouped by the last ordinary word before each, and those words in
-// order.
+// volatileNames returns the ids and paths in a text, grouped by the last non-volatile word before each. words lists the
+// keys of namesByWord in the text's order.
 func volatileNames(text string) (namesByWord map[string][]string, words []string) {
 	const minNameLen, minIDLen = 8, 4
 	namesByWord = map[string][]string{}
@@ -67,8 +67,9 @@ func volatileNames(text string) (namesByWord map[string][]string, words []string
 	return namesByWord, words
 }
 
-// findAliases pairs the recorded ids and paths with those that follow the same word in the request, the longest first.
-// A recorded name that the request still has is no alias, because only its place in a list may have changed.
+// findAliases pairs each recorded id or path with the one that follows the same word in the request, and returns the
+// longest names first. A recorded name that the request still has gets no alias, because only its place in a list may
+// have changed.
 func findAliases(differences []requestDiff) (aliases []nameAlias) {
 	known := map[string]bool{}
 	for _, d := range differences {
@@ -92,9 +93,7 @@ func findAliases(differences []requestDiff) (aliases []nameAlias) {
 		}
 	}
 
-	slices.SortStableFunc(aliases, func(a, b nameAlias) int {
-		return len(b.oldName) - len(a.oldName)
-	})
+	slices.SortStableFunc(aliases, func(a, b nameAlias) int { return len(b.oldName) - len(a.oldName) })
 	return aliases
 }
 
@@ -165,7 +164,7 @@ func applyAliases(tape *journal.Tape, aliases []nameAlias) (*journal.Tape, []nam
 // aliasReplacer applies aliases, and remembers which of them it has used.
 type aliasReplacer struct{ aliases, usedAliases []nameAlias }
 
-// replace replaces the aliases in the text that the fragments make up together. If a recorded name spans several
+// replace applies the aliases to the text that the fragments make up together. If a recorded name spans several
 // fragments, the first of them gets the whole new name.
 func (r *aliasReplacer) replace(fragments []*string) {
 	var joined strings.Builder
@@ -215,7 +214,7 @@ func hasNameAt(text string, offset int, name string) bool {
 	if !strings.HasPrefix(text[offset:], name) {
 		return false
 	}
-	afterEscape := offset >= 2 && text[offset-2] == '\\' // the n of \n is no letter of a word
+	afterEscape := offset >= 2 && text[offset-2] == '\\' // the n of \n is not a letter of a word
 	startsWord := afterEscape || !inWord(offset-1)
 	return startsWord && !inWord(offset+len(name))
 }

@@ -10,8 +10,9 @@ import (
 )
 
 // HistoryIndex indexes the conversations in a journal: their prefixes, their system prompts and tool lists, and recent
-// responses. [HistoryIndex.Entry] adds no call to it. The caller passes an entry to [HistoryIndex.Learn] only once it is written, so no
-// entry refers to a call that the journal lacks. It is not safe for concurrent use.
+// responses. [HistoryIndex.Entry] encodes a call without indexing it. The caller passes the entry to
+// [HistoryIndex.Learn] only after writing it, so no entry refers to a call that the journal lacks. A HistoryIndex is
+// not safe for concurrent use.
 type HistoryIndex struct {
 	redacted       bool
 	prefixByDigest map[uint64]messagePrefix
@@ -28,7 +29,7 @@ const maxComparedAnswers = 8
 // maxTextDigests limits the digests of a request's prompts, and of a tool call's arguments.
 const maxTextDigests = 256
 
-// messagePrefix stands for the first messages of the call seq.
+// messagePrefix refers to the first numMessages messages of the call numbered seq.
 type messagePrefix struct {
 	seq         int64
 	numMessages int
@@ -103,7 +104,7 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 		history.Tools = append(history.Tools, call)
 	}
 
-	// The rest is text. A system prompt or a tool list is stored only with the first call that has it.
+	// The remaining fields hold text. A system prompt or a tool list is stored only with the first call that has it.
 	if h.redacted {
 		return history
 	}
@@ -118,9 +119,9 @@ func (h *HistoryIndex) Entry(request *wire.Request, reply *wire.Reply) *journal.
 	return history
 }
 
-// addQuotesAndPrompts notes which earlier responses a request quotes, in its new messages and in all after its last
-// assistant message. It also notes the user texts after that message as Prompts, one of which may be a parent's tool
-// argument.
+// addQuotesAndPrompts records which earlier responses a request quotes, in its new messages and in all messages after
+// its last assistant message. It also records the user texts after that assistant message as Prompts, because one of
+// them may be a tool argument of a parent agent.
 func (h *HistoryIndex) addQuotesAndPrompts(request *wire.Request, history *journal.ChatHistory) {
 	firstUnanswered := strings.LastIndexByte(history.Roles, wire.Assistant) + 1
 	for i := min(history.Keep, firstUnanswered); i < len(request.Messages); i++ {
@@ -172,10 +173,7 @@ func (h *HistoryIndex) Learn(seq int64, history *journal.ChatHistory, reply *wir
 		h.prefixByDigest[history.Chain[i]] = messagePrefix{seq, i + 1}
 	}
 
-	h.outputs.add(
-		outputText{seq, wire.VisibleText(reply.Text()), len(reply.Tools) == 0},
-		history.Copied,
-	)
+	h.outputs.add(outputText{seq, wire.VisibleText(reply.Text()), len(reply.Tools) == 0}, history.Copied)
 	h.results.add(outputText{seq, history.Result, true}, false)
 }
 
@@ -189,7 +187,6 @@ func (h *HistoryIndex) longestKnownPrefix(chain []uint64) messagePrefix {
 	return messagePrefix{}
 }
 
-// rawMessages returns the JSON of each message.
 func rawMessages(messages []wire.Message) []json.RawMessage {
 	raw := make([]json.RawMessage, len(messages))
 	for i := range messages {

@@ -17,8 +17,8 @@ const (
 	maxExact        = 1 << 14 // responses kept for exact matching
 	maxSubstrings   = 1 << 7  // responses kept for substring matching
 	minExactLen     = 16      // bytes; shorter texts match by chance
-	minPhraseLen    = 24      // the shortest response that counts as whole words inside other text
-	minSubstringLen = 64      // the shortest that counts anywhere inside other text
+	minPhraseLen    = 24      // the shortest response that is matched inside other text, at word boundaries
+	minSubstringLen = 64      // the shortest response that is matched anywhere inside other text
 	maxSubstringLen = 1 << 17 // longer responses only match exactly
 )
 
@@ -63,9 +63,8 @@ func (o *outputIndex) add(output outputText, isCopied bool) {
 	text = strings.TrimSpace(normalizeText(text))
 	if len(text) >= minPhraseLen {
 		o.recentOutputs = slices.DeleteFunc(o.recentOutputs, func(old outputText) bool { return old.text == text })
-		o.recentOutputs = append(o.recentOutputs[max(0, len(o.recentOutputs)+1-maxSubstrings):], outputText{
-			output.seq, text, output.isFinal,
-		})
+		o.recentOutputs = append(o.recentOutputs[max(0, len(o.recentOutputs)+1-maxSubstrings):],
+			outputText{output.seq, text, output.isFinal})
 	}
 }
 
@@ -82,8 +81,8 @@ func (o *outputIndex) quotedCalls(input wire.InputText) []int64 {
 	return o.findSubstrings(input.Text)
 }
 
-// findSummaries finds earlier responses in a new system prompt, or in the first assistant message if no
-// model wrote it. Agents put their summary there after a compaction.
+// findSummaries finds earlier responses in a new system prompt, and in the first assistant message unless that message
+// is itself a known response. Agents put their summary in these places after a compaction.
 func (o *outputIndex) findSummaries(request *wire.Request, newSystem bool) (quotes []journal.Quote) {
 	var calls []int64
 	for i := 0; newSystem && i < len(request.System); i++ {
@@ -121,7 +120,7 @@ func isCopiedFromPrompt(request *wire.Request, reply *wire.Reply) bool {
 	)
 }
 
-// containsText reports whether a text stands in one of the messages, other than in a tool's result.
+// containsText reports whether text occurs in a system or user message.
 func containsText(messages []wire.Message, text string) bool {
 	return slices.ContainsFunc(messages, func(m wire.Message) bool {
 		return m.Role != wire.Tool &&

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// resultPattern match the ways in which a response sets its result apart: as a string in code or JSON, such as the
+// resultPattern matches the ways in which a response sets its result apart: as a string in code or JSON, such as the
 // argument of smolagents' final_answer(), after a label such as CrewAI's "Final Answer:", or in a tag.
 var resultPattern = regexp.MustCompile(
 	`(?is)[(=:]\s*(?:"""(.+?)"""|'''(.+?)'''|"((?:[^"\\]|\\.)+)"|'((?:[^'\\]|\\.)+)')` +
@@ -27,9 +27,7 @@ func extractResult(request *wire.Request, reply *wire.Reply) string {
 	}
 	if len(reply.Tools) == 1 {
 		candidates = append(candidates,
-			slices.MaxFunc(append(reply.Tools[0].Words(), ""), func(x, y string) int {
-				return len(x) - len(y)
-			}))
+			slices.MaxFunc(append(reply.Tools[0].Words(), ""), func(x, y string) int { return len(x) - len(y) }))
 	}
 
 	for _, part := range slices.Backward(candidates) {

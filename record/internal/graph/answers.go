@@ -41,8 +41,8 @@ func (x *callIndex) matchConversation(node *pendingNode, accept func(*pendingNod
 	return byPrefix, evidence
 }
 
-// findAuthor returns the call that produced the last of the given responses. Among several such calls, it picks the one
-// whose request has most of the earlier responses, and reports any tie.
+// findAuthor returns the call that produced the last of the given response digests, or nil. Among several such calls,
+// it picks the one whose request repeats the largest number of the earlier responses, and reports any tie.
 func (x *callIndex) findAuthor(answers []uint64, accept func(*pendingNode) bool) (best *pendingNode, tied bool) {
 	earlier, bestScore := answers[:len(answers)-1], -1
 	for _, o := range x.byAnswer[answers[len(answers)-1]] {
@@ -63,8 +63,7 @@ func (x *callIndex) findAuthor(answers []uint64, accept func(*pendingNode) bool)
 // historyMatchScore returns the length of the common suffix. Equal lists get one more, so that they win over a mere
 // suffix.
 func historyMatchScore(a, b []uint64) (n int) {
-	for n < min(len(a), len(b)) &&
-		a[len(a)-1-n] == b[len(b)-1-n] {
+	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
 		n++
 	}
 	if n == len(a) && n == len(b) {
@@ -80,7 +79,7 @@ func (b *builder) noteUncertain() {
 		talk, who := node.call.Talk, b.callIdentity(node)
 		switch {
 		case b.journal.FromSpans: // spans have no headers
-		case talk == nil || who.Session != "" || who.Task != "": // no messages, or the client named the call's place
+		case talk == nil || who.Session != "" || who.Task != "": // no messages, or the client named the session or task
 		case node.evidence == First && (strings.Contains(talk.Joined().Roles, "a") || who.Previous != ""):
 			orphans = append(orphans, node)
 		case node.hasAmbiguousMatch:

@@ -52,7 +52,8 @@ func (n *pendingNode) inheritPreamble() {
 //
 // Without token ids, a trace can state a shared prefix in two ways. Within a task, a call extends an earlier call and
 // keeps some of its tokens (extendedCall and keepTokens). Between tasks, prompts have equal block ids, which the prefix
-// cache takes for equal blocks. A prompt can use only one way, and only the first can reuse an earlier call's output.
+// cache treats as equal content. A prompt cannot combine the two ways, and only extending a call can reuse that call's
+// output.
 type blockPrompt struct {
 	numTokens int32
 	runs      []blockRun
@@ -65,7 +66,7 @@ type blockRun struct {
 	scope    uint64
 }
 
-// prefixRuns returns the runs that cover the whole blocks in a prefix of so many tokens.
+// prefixRuns returns the runs that cover the whole blocks in a prefix of the given length.
 func (p *blockPrompt) prefixRuns(tokens int32) []blockRun {
 	var runs []blockRun
 	for _, r := range p.runs {
@@ -74,7 +75,8 @@ func (p *blockPrompt) prefixRuns(tokens int32) []blockRun {
 	return runs
 }
 
-// extendRuns appends a run that ends at the last whole block within tokens, unless the runs already reach that far.
+// extendRuns appends a run that ends at the given token count, rounded down to whole blocks, unless the runs already
+// reach that far.
 func extendRuns(runs []blockRun, tokens int32, scope uint64) []blockRun {
 	end := tokens / blockSize
 	if end <= 0 || (len(runs) > 0 && end <= runs[len(runs)-1].endBlock) {
@@ -83,8 +85,8 @@ func extendRuns(runs []blockRun, tokens int32, scope uint64) []blockRun {
 	return append(runs, blockRun{end, scope})
 }
 
-// tokenSeq returns the prompt of the node with this id. The tokens after the last whole block are shared with no
-// prompt.
+// tokenSeq converts the block ids to a token sequence. The tokens after the last whole block are private to the node
+// with the given id.
 func (p *blockPrompt) tokenSeq(id string) *token.Seq {
 	ids := make([]uint64, 0, p.numTokens/blockSize)
 	for _, r := range p.runs {
@@ -158,10 +160,13 @@ func (m *prefixMatcher) add(node *pendingNode, reader *journalReader) {
 	// The match is estimated from bytes, so correct it by the server's count of cached tokens.
 	switch cached := min(node.call.Cached, node.inputTokens); {
 	case match.earlierCall == nil:
-	case isKnownPreamble && (match.numMessages > 0 || !reader.hitsUnrecordedHistory(node)): // the hit came from the recording: a lower bound
+	// The hit came from a recorded prompt, so it is a lower bound on the match.
+	case isKnownPreamble && (match.numMessages > 0 || !reader.hitsUnrecordedHistory(node)):
 		match.numTokens = max(match.numTokens,
 			min(cached, match.earlierCall.inputTokens+match.earlierCall.outputTokens))
-	case !isKnownPreamble && cached >= blockSize && (cached < preambleLen || node.call.Talk.Bytes == 0): // a hit within a new preamble
+
+	// The hit ends within a new preamble, or the text's size is unknown, so the hit replaces the estimate.
+	case !isKnownPreamble && cached >= blockSize && (cached < preambleLen || node.call.Talk.Bytes == 0):
 		match.numTokens = min(cached, match.earlierCall.inputTokens)
 	}
 
@@ -189,10 +194,9 @@ func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 		node.extendedCall, node.keepTokens = match.earlierCall, match.numTokens
 	case m.usesBlockIDs:
 		tokens := min(match.numTokens, match.earlierCall.inputTokens)
-		// Block ids beyond free cost the other conversation some reuse of its outputs. Stop there unless this
-		// prompt gains more than that cost and one block.
-		if free, lost := match.earlierCall.blockIDCost(tokens); tokens-max(free, node.keepTokens) <=
-			lost+blockSize {
+		// Block ids beyond the free tokens cost the other conversation some reuse of its outputs. Share only the free
+		// tokens, unless this prompt's gain exceeds that loss by more than one block.
+		if free, lost := match.earlierCall.blockIDCost(tokens); tokens-max(free, node.keepTokens) <= lost+blockSize {
 			tokens = free
 		}
 		if tokens > node.keepTokens || node.keepTokens == 0 {
@@ -201,8 +205,8 @@ func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 	}
 }
 
-// keptPromptTokens returns how many tokens a prompt without block ids keeps of the prompt, not the output, that it
-// extends.
+// keptPromptTokens returns how many of n's keepTokens come from the prompt of its extendedCall, and not from that
+// call's output. It is 0 if n has block ids or extends no call.
 func (n *pendingNode) keptPromptTokens() int32 {
 	if n.blockPrompt != nil || n.extendedCall == nil {
 		return 0
@@ -210,10 +214,10 @@ func (n *pendingNode) keptPromptTokens() int32 {
 	return min(n.keepTokens, n.extendedCall.inputTokens)
 }
 
-// blockIDCost says what it takes to give block ids to the first tokens of a prompt. The first freeTokens come from the
-// prompt at the start of its chain of extensions, and cost nothing. For the others, the later calls of that chain must
-// have block ids and so cease to extend one another. lostTokens counts the output tokens that those calls could then
-// not reuse.
+// blockIDCost returns the cost of giving block ids to a prefix of n's prompt with the given length. The first
+// freeTokens come from the prompt at the start of n's chain of extendedCall links, and cost nothing. For the rest of
+// the prefix, the later calls of the chain need block ids, and so can no longer extend one another. lostTokens counts
+// the output tokens that these calls could then not reuse.
 func (n *pendingNode) blockIDCost(tokens int32) (freeTokens, lostTokens int32) {
 	for freeTokens = tokens; n.keptPromptTokens() > 0; n = n.extendedCall {
 		if n.keptPromptTokens() < freeTokens {

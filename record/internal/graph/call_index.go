@@ -9,7 +9,8 @@ import (
 
 // callIndex finds the call that a request continues. It holds the calls placed so far, under each key by which a later
 // request may refer to them. Its lists are in the order of the calls' starts. Messages are compared by digest: in a
-// [journal.ChatHistory], Chain[i] covers messages 0 to i, and Roles has a letter for each message (s, u, a, or t for a tool).
+// [journal.ChatHistory], Chain[i] covers messages 0 to i, and Roles has a letter for each message (s, u, a, or t for a
+// tool).
 type callIndex struct {
 	byResponseID       map[string]*pendingNode
 	byConversationID   map[string]*pendingNode   // the latest call of each conversation that the server holds
@@ -32,7 +33,6 @@ func newCallIndex() callIndex {
 	}
 }
 
-// add indexes a call.
 func (x *callIndex) add(node *pendingNode) {
 	c := node.call
 	if c.Response != "" {
@@ -62,8 +62,8 @@ func (x *callIndex) add(node *pendingNode) {
 }
 
 // findPredecessor returns the call that a request continues, or nil, and the kind of evidence. It tries the strongest
-// evidence first. A candidate's response must have been complete when the request started. If within is set, only the
-// calls that it accepts are searched.
+// evidence first, and may set node.hasAmbiguousMatch. A candidate's response must have been complete when the request
+// started. A candidate must also pass filter, unless filter is nil.
 func (x *callIndex) findPredecessor(node *pendingNode, filter func(*pendingNode) bool) (*pendingNode, string) {
 	accept := func(o *pendingNode) bool {
 		return o != nil && o != node && o.answeredBy(node.startMs) && (filter == nil || filter(o))
@@ -115,8 +115,7 @@ func answersAfterLastResult(roles string) bool {
 // call's response. An agent sends such a request when it rejects a response. The loop goes back over the trailing user
 // messages.
 func (x *callIndex) matchDroppedResponse(t *journal.ChatHistory, accept func(*pendingNode) bool) *pendingNode {
-	for i := min(len(t.Chain), len(t.Roles)) - 1; i > 0 &&
-		t.Roles[i] == 'u' && t.Roles[i-1] != 'a'; i-- {
+	for i := min(len(t.Chain), len(t.Roles)) - 1; i > 0 && t.Roles[i] == 'u' && t.Roles[i-1] != 'a'; i-- {
 		if o := x.bestCandidate(x.byHistory[t.Chain[i-1]], accept); o != nil {
 			return o
 		}

@@ -38,11 +38,12 @@
 //	           keep the time of the calls that are left out                attempts.go
 //	Recording ◀ group the nodes into tasks, and say what is in doubt       nodes.go, task_split_warning.go
 //
-// No call gets an inferred edge before its task is complete. The aim is that no fixed time in the trace contains the
-// time of a call, because another server could not change it there.
+// No call gets an inferred edge before its task is complete. The aim is that no fixed duration in the trace (a tool
+// run, think time or an edge's delay) includes the time of a model call, because a faster server could not shorten it.
 //
-// A node depends only on nodes that were placed before it, so the graph has no cycle. The inference compares digests,
-// not texts, so it also works on a redacted journal. [Recording.Tasks] loads tokens and texts afterwards.
+// A recorded node depends only on nodes that were placed before it, or on inferred nodes that fill the gap before it,
+// so the graph has no cycle. The inference compares digests, not texts, so it also works on a redacted journal.
+// [Task.Fill] loads tokens and texts afterwards.
 //
 // # An example
 //
@@ -57,6 +58,7 @@
 // # Where a rule goes
 //
 // New evidence that one call continues another goes into callIndex.findPredecessor, which tries the strongest first.
-// Other evidence in a request goes into inputs.go, and evidence in the timing into order.go. Only fill.go makes edges
-// of them. Add a journal to testdata for the rule, and one in which two unrelated users must stay apart.
+// Other evidence in a request goes into inputs.go, and evidence in the timing into order.go. These files find a call's
+// causes, and fill.go turns the causes into edges. Add a journal to testdata for the rule, and one in which two
+// unrelated users must stay apart.
 package graph

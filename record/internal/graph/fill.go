@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// fillWait makes a call wait for its causes. Only the time that they leave over becomes tool runs or think time,
-// because no server can change those. prev is the agent's previous call or nil, and runs are the marked tool runs.
+// fillWait makes a call wait for its causes. Only the part of the wait that the causes do not cover becomes tool runs
+// or think time, whose durations are fixed in a replay. prev is the agent's previous call or nil, and runs are the
+// marked tool runs before the call.
 func (t *taskOrder) fillWait(node, prev *pendingNode, causes, runs []*pendingNode) {
 	others := lists.Filter(causes, func(o *pendingNode) bool { return o != prev })
 	readyMs := lastToEnd(slices.Concat(causes, runs)).endMs
@@ -32,20 +33,20 @@ func (t *taskOrder) fillWait(node, prev *pendingNode, causes, runs []*pendingNod
 		runs = t.pauseBefore(node, prev, causes)
 	}
 
-	// A cause needs no edge if a run waits for it, and the previous call needs none if anything else leads to it.
+	// A cause needs no edge if a run waits for it. prev needs none if an awaited node already depends on prev.
 	awaited := slices.DeleteFunc(slices.Concat(others, runs), func(o *pendingNode) bool {
 		return slices.ContainsFunc(runs, func(run *pendingNode) bool {
 			return run.startMs >= o.endMs && run.waitsFor(o)
 		})
 	})
 	visited := map[*pendingNode]bool{}
-	if prev != nil &&
-		!slices.ContainsFunc(awaited, func(o *pendingNode) bool { return o.dependsOn(prev, visited) }) {
+	if prev != nil && !slices.ContainsFunc(awaited, func(o *pendingNode) bool { return o.dependsOn(prev, visited) }) {
 		awaited = append(awaited, prev)
 	}
 	node.addEdges(true, awaited...)
 
-	// An unawaited call that ended inside the fixed time may be hidden in that time. noteUncertain warns of this.
+	// The wait after readyMs is fixed in a replay. If an unawaited call ended during that wait, the wait may include
+	// model time. noteUncertain warns of this.
 	if slices.ContainsFunc(t.looseEnds, func(o *pendingNode) bool {
 		return o.isUnawaited && o.endMs > readyMs && !o.returnsToAsker()
 	}) {
@@ -71,7 +72,8 @@ func (b *builder) runsForResults(node, prev *pendingNode, others []*pendingNode)
 		}
 	}
 
-	// If every tool made calls of its own, one of them went on after the last of those. A summary follows the tools.
+	// If every tool made model calls, a gap after the last such call means that its tool kept running. This does not
+	// apply to a delegated call, nor to a summary, which is made after the tools have ended.
 	toolRanOn := last.asker == prev && !last.isDelegated && !last.isSummary && node.startMs-last.endMs >= overheadMs
 	if len(plainTools) == 0 && toolRanOn {
 		return []*pendingNode{b.inferToolRun(prev, b.likeliestTool(last, node), node, others)}
@@ -85,8 +87,9 @@ func (b *builder) runsForResults(node, prev *pendingNode, others []*pendingNode)
 	return runs
 }
 
-// toolsWithoutSubAgent returns those of a call's new results that neither a run nor another call explains. Sub-agents
-// of unknown tool calls explain the rest only if there are enough of them, since any tool may be the one without.
+// toolsWithoutSubAgent returns the elements of node.newResults that neither an inferred run nor another call explains.
+// A sub-agent whose tool call is unknown could belong to any tool, so such sub-agents count only if there are at least
+// as many sub-agents as results.
 func (b *builder) toolsWithoutSubAgent(node, prev *pendingNode, others []*pendingNode, isHidden bool) []int {
 	explainedIDs := slices.Clone(node.quotedResults)
 	numSubAgents := 0
@@ -108,8 +111,9 @@ func (b *builder) toolsWithoutSubAgent(node, prev *pendingNode, others []*pendin
 	})
 }
 
-// runsBeforeNestedCall infers what ran before a call in its asker's wait for tools: all of them before a summary, or
-// else the tool that made the call. A tool that only passes its argument on to a sub-agent does no work of its own.
+// runsBeforeNestedCall infers the tool runs before a call that was made while its asker waited for tool results. A
+// summary follows all of the asker's tools, and any other call follows the tool that made it. A tool that only passes
+// its argument on to a sub-agent gets no run.
 func (b *builder) runsBeforeNestedCall(node *pendingNode, causes []*pendingNode) (runs []*pendingNode) {
 	asker := node.asker
 	last := lastToEnd(causes)
@@ -126,8 +130,8 @@ func (b *builder) runsBeforeNestedCall(node *pendingNode, causes []*pendingNode)
 	return runs
 }
 
-// likeliestTool returns the index of the tool call that made a nested call. If no text shows that, it is the first one
-// without a run among those whose results resultCall brings.
+// likeliestTool returns the index of the tool call that made a nested call. If nested.toolID does not identify the tool
+// call, it picks from resultCall.newResults: the first without a run, or else the first of all.
 func (b *builder) likeliestTool(nested, resultCall *pendingNode) int {
 	if i := toolIndex(nested.asker, nested.toolID); i >= 0 {
 		return i
@@ -189,14 +193,14 @@ func (b *builder) addBetween(causes []*pendingNode, node, next *pendingNode) {
 	node.placementOrder = next.placementOrder - 1 // the stable sort in groupIntoTasks then puts it directly before next
 }
 
-// addInferred adds an inferred node that waits for causes.
 func (b *builder) addInferred(node *pendingNode, causes ...*pendingNode) {
 	node.addEdges(true, causes...)
 	b.registerNames(node)
 	b.addNode(node)
 }
 
-// mayHaveMade reports whether the call other lies inside a marked tool run, and is not known to belong to another tool.
+// mayHaveMade reports whether the marked tool run n may have made a call: the call lies within the run's time, and is
+// not known to belong to another tool.
 func (n *pendingNode) mayHaveMade(call *pendingNode) bool {
 	isOfOtherTool := call.toolID != "" &&
 		call.toolID != n.mark.Tool &&
@@ -231,8 +235,9 @@ func trimMarkedRun(run *pendingNode, causes []*pendingNode) {
 	}
 }
 
-// estimateHiddenRuns gives a tool run whose end a sub-agent hid the median duration of that tool's other runs. If the
-// run lasted until its result was sent, it would include the sub-agent's model time.
+// estimateHiddenRuns sets the end of each tool run that finished while the agent still waited for a sub-agent. Such a
+// run gets the median duration of the same tool's other runs, but ends no later than the sub-agent. If the run lasted
+// until its result was sent, it would include the sub-agent's model time.
 func (b *builder) estimateHiddenRuns() {
 	var hiddenRuns []*pendingNode
 	durationsByTool := map[string][]float64{}

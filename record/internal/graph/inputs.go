@@ -11,7 +11,7 @@ import (
 // conversation is a set of calls that continue each other.
 type conversation struct {
 	firstCall  *pendingNode
-	latestCall *pendingNode // of the calls that have been read
+	latestCall *pendingNode // among the calls placed so far
 	// looseEnds holds the unquoted answers of the conversation's sub-agents, until its next call waits for them.
 	looseEnds []*pendingNode
 }
@@ -21,7 +21,7 @@ type subAgentLaunch struct {
 	asker       *pendingNode // the call that started the sub-agent
 	toolID      string       // the asker's tool call that did so; "" if unknown
 	isDelegated bool         // the sub-agent's prompt is an argument of that tool call
-	isSummary   bool         // the answer comes back beside the results of the asker's tools, and not as one of them
+	isSummary   bool         // the answer is sent along with the asker's tool results, not as one
 }
 
 // callInputs is what a request shows about the calls before it.
@@ -29,7 +29,7 @@ type callInputs struct {
 	subAgentLaunch
 	conversation     *conversation
 	inputs           []*pendingNode // the calls whose output the request holds; the one that it continues comes first
-	isSpawned        bool           // a spawn mark has given it one of its inputs
+	isSpawned        bool           // one of the inputs comes from a spawn mark
 	newResults       []int          // indexes of the previous call's tool calls whose results the request brings
 	quotedResults    []string       // ids of the tool calls whose result is the answer of one of the inputs
 	isUserTurn       bool           // the request has a new user message
@@ -60,7 +60,7 @@ func (b *builder) readInputs(node *pendingNode) {
 	}
 }
 
-// readFirstCall reads the call that opens a conversation.
+// readFirstCall starts a conversation, and takes the call's inputs from its origin within the same tree.
 func (b *builder) readFirstCall(node *pendingNode) {
 	node.conversation = &conversation{firstCall: node}
 	origin := b.findOrigin(node)
@@ -136,8 +136,8 @@ func (n *pendingNode) readNewMessages(prev *pendingNode) {
 	}
 }
 
-// quoteAuthor returns the call whose answer an ongoing conversation quotes, or nil. Several calls may have said the
-// same, so it tries the likeliest first.
+// quoteAuthor returns the call whose answer an ongoing conversation quotes, or nil. Several calls may have given the
+// same answer, so it tries the likeliest first.
 func (b *builder) quoteAuthor(node *pendingNode, quote journal.Quote) *pendingNode {
 	if quote.Arg != "" { // it repeats a tool argument, not the answer
 		return nil
@@ -151,8 +151,8 @@ func (b *builder) quoteAuthor(node *pendingNode, quote journal.Quote) *pendingNo
 	isExplained := quotesItself ||
 		slices.ContainsFunc(node.inputs, func(o *pendingNode) bool { return o.responseKey() == answer })
 
-	// Another task needs more evidence than equal text, which unrelated users get too. Either it began while the
-	// conversation waited, or a message passes on all of a recent answer that nobody else gave.
+	// Unrelated users get equal answers too, so an author in another task needs more evidence. Either that task began
+	// while this conversation waited, or a message passes on the whole of a recent answer that no other call gave.
 	isPassedOn := quote.Result == "" && !quote.Again && len(b.placedCalls.byAnswer[answer.digest]) == 1 &&
 		slices.Contains(node.call.Talk.Quotes, quote)
 	mayJoin := func(o *pendingNode) bool { return o.tree.isUnnamed && !quotesItself && node.evidence != Stated }
@@ -176,17 +176,21 @@ func (b *builder) quoteAuthor(node *pendingNode, quote journal.Quote) *pendingNo
 	return nil
 }
 
-// addQuotedInput adds a call whose answer the request quotes: in the result of the tool call toolID, or in another
-// message if that is empty.
+// addQuotedInput adds a call whose answer the request quotes. toolID names the tool result that has the quote, and is
+// empty if the quote is in another kind of message.
 func (n *pendingNode) addQuotedInput(author *pendingNode, toolID string) {
 	prev := n.continuedCall
 	n.inputs = append(n.inputs, author)
-	if author.endMs > prev.endMs || (author.isUnawaited && author.isDelegated) { // otherwise a tool has only looked it up
+
+	// An answer from before the tool call was only looked up by the tool, unless it is the unawaited answer of a
+	// delegated sub-agent.
+	if author.endMs > prev.endMs || (author.isUnawaited && author.isDelegated) {
 		n.quotedResults = append(n.quotedResults, toolID)
 	}
 
-	// A framework may wrap a sub-agent's prompt, so that only the way of its answer shows who asked. The sub-agent's
-	// first call then lies in the wait, and nothing else in the wait explains that call.
+	// A framework may wrap a sub-agent's prompt, so that the asker can be found only from where the answer is quoted.
+	// prev is the asker if the sub-agent's first call began in the wait after prev, and has no other cause in that
+	// wait.
 	first := author
 	for !first.opensConversation() && first.continuedCall.startMs >= prev.endMs {
 		first = first.continuedCall
@@ -209,10 +213,10 @@ func toolIndex(asker *pendingNode, id string) int {
 	return slices.IndexFunc(asker.call.Talk.Tools, func(tool journal.ToolCall) bool { return tool.ID == id })
 }
 
-// hasNewUserMessage reports whether the conversation current has a user message after the response to prev. The
-// evidence that links the two says where the new messages begin: after the last assistant message if the history was
-// edited (RepeatedAnswer), at the start if the server holds the history (Response), and otherwise after the messages of
-// prev.
+// hasNewUserMessage reports whether the current request has a user message after the response to the previous request.
+// The evidence that links the two says where the new messages begin: after the last assistant message if the history
+// was edited (RepeatedAnswer), at the start if the server holds the history (Response), and otherwise after the
+// messages of prev.
 func hasNewUserMessage(prev, current *journal.ChatHistory, evidence string) bool {
 	firstNew := 0
 	if evidence == RepeatedAnswer {

@@ -17,7 +17,7 @@ type journalReader struct {
 	loader              *journal.Loader
 	callsBySeq          map[int64]*pendingNode
 	holderByDigest      map[uint64]*journal.Call   // the call that stores a system prompt or tool list, by digest
-	textCache           map[uint64]json.RawMessage // a small cache of those texts
+	textCache           map[uint64]json.RawMessage // a small cache of system prompts and tool lists
 	inputBuf, outputBuf []uint32
 }
 
@@ -80,8 +80,8 @@ func (r *journalReader) fillCall(n *trace.Node, pending *pendingNode) (err error
 }
 
 // toolArgsAndResult returns the arguments and the result of a tool call. The journal stores each message only once, so
-// a result that is not among the request's new messages is sought in earlier ones: first in those after the asker's
-// request.
+// the result may be stored with an earlier call than u.resultCall. The search then widens to the messages after the
+// asker's request, and finally to the whole conversation.
 func (r *journalReader) toolArgsAndResult(u *toolUse) (args, result json.RawMessage) {
 	tools := r.loader.Text(u.asker.call).Talk.Tools
 	if u.index >= len(tools) { // the loader has failed
@@ -98,8 +98,8 @@ func (r *journalReader) toolArgsAndResult(u *toolUse) (args, result json.RawMess
 	return tool.Args, result
 }
 
-// indexSharedTexts notes that a call's line in the journal has the text of its system prompt or tool list. Later calls
-// with the same text store only its digest.
+// indexSharedTexts remembers a call if its line in the journal has the text of its system prompt or tool list. Later
+// calls with the same text store only the digest.
 func (r *journalReader) indexSharedTexts(call *journal.Call) {
 	for _, s := range []journal.SharedJSON{call.Talk.System, call.Talk.Offered} {
 		if s.Text != nil {
@@ -108,7 +108,7 @@ func (r *journalReader) indexSharedTexts(call *journal.Call) {
 	}
 }
 
-// sharedText returns the text with a digest, or nil.
+// sharedText returns the system prompt or tool list with the given digest, or nil.
 func (r *journalReader) sharedText(digest uint64) json.RawMessage {
 	const maxCachedTexts = 16
 	text, holder := r.textCache[digest], r.holderByDigest[digest]

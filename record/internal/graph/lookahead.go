@@ -14,13 +14,13 @@ type lookaheadIndex struct {
 	promptDigests       map[uint64]bool                // digests of the user texts after the last answer in any request
 }
 
-// responseKey identifies what a call said. Calls that said the same have the same value.
+// responseKey identifies the content of a response. Calls with equal responses have equal keys.
 type responseKey struct {
 	digest uint64
 	seq    int64 // only without a digest
 }
 
-// responseKey returns the key of a call's response. The call may be nil.
+// responseKey returns the zero key if n is nil.
 func (n *pendingNode) responseKey() responseKey {
 	switch {
 	case n == nil:
@@ -61,7 +61,7 @@ func newLookaheadIndex(calls []*pendingNode, bySeq map[int64]*pendingNode) looka
 	return index
 }
 
-// startingAfter returns the calls that start after node.
+// startingAfter returns the calls that start after node. The calls must be sorted by their starts.
 func startingAfter(calls []*pendingNode, node *pendingNode) []*pendingNode {
 	return calls[sort.Search(len(calls), func(i int) bool { return calls[i].ordinal > node.ordinal }):]
 }

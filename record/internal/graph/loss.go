@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// countLoss counts a call that the server answered, but that is not in the trace or lacks its token ids. If the journal
-// still holds a readable lookup for those ids, countLoss also lists the lookup in Waiting.
+// countLoss counts a call if the server answered it, but it is not in the trace or its token ids were never looked up.
+// If the journal still holds a readable lookup for the ids, countLoss also lists the lookup in Waiting.
 func (b *builder) countLoss(node *pendingNode) {
 	recording := b.recording
 	call := node.call
@@ -19,7 +19,9 @@ func (b *builder) countLoss(node *pendingNode) {
 	switch {
 	case reason == "" && b.unsettledLookups[call.Seq]: // in the trace, but its lookup was put off and never made
 		recording.Unsettled++
-	case reason == leftOutNoLengths && b.finishedLookups && b.hasResponse(call): // no lookup gave its lengths, but a player can serve it
+
+	// No lookup gave the call's lengths, but its response can be played.
+	case reason == leftOutNoLengths && b.finishedLookups && b.hasResponse(call):
 		recording.PlayOnly++
 	case reason == journal.Damaged, reason == leftOutBatched, reason == leftOutNoLengths,
 		reason == leftOutCancelled && b.unsettledLookups[call.Seq]:

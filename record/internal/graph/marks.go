@@ -63,7 +63,7 @@ func (b *builder) startToolRun(m *journal.Mark) {
 	node.ordinal, b.markedToolRuns = len(b.markedToolRuns), append(b.markedToolRuns, node)
 }
 
-// endToolRun ends the latest unfinished run with the mark's name. An end before the start counts as no time.
+// endToolRun ends the latest unfinished run with the mark's name. An end before the start gives a duration of 0.
 func (b *builder) endToolRun(m *journal.Mark) {
 	for _, node := range slices.Backward(b.nodesByName[m.Tool]) {
 		if node.endMark == nil {
@@ -82,8 +82,8 @@ func (b *builder) addNote(format string, args ...any) {
 	}
 }
 
-// addNoteOnNodes adds a warning about nodes, if there are any. The format takes their count with the noun, and the
-// first id.
+// addNoteOnNodes adds a warning about nodes, if there are any. format has two %s verbs: for the count with its noun,
+// such as "3 calls", and for the first node's id.
 func (b *builder) addNoteOnNodes(nodes []*pendingNode, noun, format string) {
 	if len(nodes) > 0 {
 		b.addNote(format, human.Plural(len(nodes), noun), nodes[0].id)
@@ -108,7 +108,8 @@ func (b *builder) linkStated(node *pendingNode) {
 	}
 }
 
-// resolveNames looks up nodes by name. The name of a session means its last node.
+// resolveNames looks up the nodes that node names as its dependencies. The name of a session means the session's last
+// node that had ended. A name that is unknown or in another task gets a warning, and is skipped.
 func (b *builder) resolveNames(node *pendingNode, names []string) (others []*pendingNode) {
 	for _, name := range names {
 		o := b.findByName(node, name)
@@ -159,9 +160,7 @@ func (b *builder) lastEndedInSession(node *pendingNode, session string) (last *p
 // placeTools places the remaining tool runs that had started by a time. A run that depends on a
 // call starting at the same time is placed after that call.
 func (b *builder) placeTools(timeMs float64) {
-	numDue := sort.Search(len(b.unplacedRuns), func(i int) bool {
-		return b.unplacedRuns[i].startMs > timeMs
-	})
+	numDue := sort.Search(len(b.unplacedRuns), func(i int) bool { return b.unplacedRuns[i].startMs > timeMs })
 	due := slices.SortedFunc(slices.Values(b.unplacedRuns[:numDue]), func(a, b *pendingNode) int {
 		return a.ordinal - b.ordinal
 	})
@@ -231,8 +230,8 @@ func (b *builder) firstPlacedByName(names []string) *pendingNode {
 	return nil
 }
 
-// linkSpawn applies a spawn mark to the first call of its session. A mark that names a dependency settles the call's
-// edges. Any other says only that the parent's latest call is among its causes.
+// linkSpawn applies a spawn mark to the first call of its session. If the mark names a dependency, no further edges are
+// inferred for the call. Otherwise the parent's latest call becomes one of the call's causes.
 func (b *builder) linkSpawn(node *pendingNode) {
 	spawn := b.spawnMarks[node.session]
 	if spawn == nil || b.numCallsBySession[node.session] > 1 || node.evidence == Stated || !node.opensConversation() {

@@ -8,14 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// timingContact is a sign that an unnamed task and another one are parts of one job: a call of one started just after a
-// call of the other had ended.
+// timingContact is a sign that an unnamed task and another task are parts of one job: a call of one started just after
+// a call of the other had ended. The two tasks are then said to touch.
 type timingContact struct {
 	firstCall *pendingNode // of the unnamed task
 	otherCall *pendingNode
 }
 
-// callTimeline holds all calls of a recording.
+// callTimeline holds the calls of the trace in two sort orders.
 type callTimeline struct{ byStart, byEnd []*pendingNode }
 
 // mergeTasksByTiming merges the tasks that only their timing connects. The steps of a workflow touch in every job,
@@ -51,9 +51,10 @@ func (b *builder) mergeTasksByTiming() {
 
 func (n *pendingNode) opensUnnamedTask() bool { return n.tree.isUnnamed && n.tree.calls[0] == n }
 
-// contactsOf returns the contacts at the start and at the end of the task that first opens, the closer one first.
+// contactsOf is given a task's first call. It returns the task's contacts, if any, at its start and at its end. The
+// contact with the shorter gap comes first.
 func (t callTimeline) contactsOf(first *pendingNode) (contacts []timingContact) {
-	// At its start, a task touches the call that ended last before it.
+	// At its start, a task may touch the call that ended last before it.
 	startGapMs := math.Inf(1)
 	if n := t.countEndedBy(first.startMs); n > 0 {
 		previous := t.byEnd[n-1]
@@ -66,7 +67,8 @@ func (t callTimeline) contactsOf(first *pendingNode) (contacts []timingContact) 
 		}
 	}
 
-	// At its end, a task touches a conversation that has been waiting. A named one must have waited all the time.
+	// At its end, a task may touch a conversation that has been waiting. If that conversation is in a named task, its
+	// wait must have begun by the start of this task.
 	last := lastToEnd(first.tree.calls)
 	following := startingFrom(t.byStart, last.endMs)
 	if len(following) == 0 || following[0].continuedCall == nil {
@@ -87,8 +89,9 @@ func (t callTimeline) contactsOf(first *pendingNode) (contacts []timingContact) 
 	return contacts
 }
 
-// withBranches gives the contact at a task's end also to the tasks that started together with it in the same wait, and
-// have no contact themselves. Of several parallel branches, only the slowest can touch the end of the wait.
+// withBranches adds contacts for parallel branches, of which only the slowest can touch the end of a wait. The contact
+// at a task's end is copied to each unnamed task that started at about the same time, ran within the same wait, and has
+// no contact yet.
 func (t callTimeline) withBranches(contacts []timingContact) []timingContact {
 	hasContact := map[*pendingNode]bool{}
 	for _, c := range contacts {
@@ -97,14 +100,13 @@ func (t callTimeline) withBranches(contacts []timingContact) []timingContact {
 
 	for _, c := range contacts {
 		next := c.otherCall
-
 		// Only a contact at a task's end has a waiting conversation.
 		if next.continuedCall == nil || next.startMs < c.firstCall.endMs {
 			continue
 		}
 		waitStartMs := next.continuedCall.endMs
-		for _, branch := range startingNear(
-			t.byStart, c.firstCall.startMs, t.maxContactGapMs(c.firstCall, waitStartMs, next.startMs)) {
+		for _, branch := range startingNear(t.byStart, c.firstCall.startMs,
+			t.maxContactGapMs(c.firstCall, waitStartMs, next.startMs)) {
 			isFree := branch.opensUnnamedTask() && !hasContact[branch]
 			if isFree && branch.startMs >= waitStartMs && lastToEnd(branch.tree.calls).endMs <= next.startMs {
 				hasContact[branch] = true
@@ -115,9 +117,9 @@ func (t callTimeline) withBranches(contacts []timingContact) []timingContact {
 	return contacts
 }
 
-// maxContactGapMs returns how soon after node's end a call that has waited from startMs to endMs must start to touch
-// node. The limit is at most a tenth of the mean time between the ends of other calls, so that chance contacts stay
-// rare at any load.
+// maxContactGapMs returns the limit on the gap between node's end and another call's start for the two to touch. The
+// limit grows with the wait from startMs to endMs. It is at most a tenth of the mean time between the ends of other
+// calls, so that chance contacts stay rare at any load.
 func (t callTimeline) maxContactGapMs(node *pendingNode, startMs, endMs float64) float64 {
 	limitMs := reactionMs(endMs - startMs)
 	sinceMs := min(node.startMs, startMs)
@@ -131,7 +133,8 @@ func (t callTimeline) countEndedBy(ms float64) int {
 	return sort.Search(len(t.byEnd), func(i int) bool { return t.byEnd[i].endMs > ms })
 }
 
-// usualContacts keeps the contacts of those kinds of task of which most have one. A kind is a first call's preamble.
+// usualContacts keeps a task's contacts if most tasks of the same kind have a contact. Tasks are of the same kind if
+// their first calls have the same preamble.
 func usualContacts(contacts []timingContact, firstCalls []*pendingNode) []timingContact {
 	tasksByPreamble := map[preamble]int{}
 	for _, first := range firstCalls {
@@ -146,7 +149,8 @@ func usualContacts(contacts []timingContact, firstCalls []*pendingNode) []timing
 		return kind
 	}
 
-	// Each task starts with a vote against. What seems to be the start of a job, because another touches it, abstains.
+	// A task with a contact votes for its kind (+1), and a task without one votes against (-1). A task that is only
+	// touched by another seems to be the start of a job, and abstains.
 	const abstains, agrees = 1, 2
 	points := map[*sessionTree]int{}
 	for _, c := range contacts {

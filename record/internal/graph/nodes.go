@@ -44,7 +44,7 @@ func (b *builder) groupIntoTasks() {
 	}
 }
 
-// add counts a task.
+// add counts one task, given its nodes.
 func (s *Size) add(nodes []*pendingNode) {
 	s.Tasks++
 	s.Nodes += len(nodes)
@@ -142,7 +142,8 @@ func (r *Recording) setCallFields(node *trace.Node, pending *pendingNode) {
 		details.Images = max(0, call.Images)
 		details.ImageTokens = call.ImageTokens
 		if pending.tokenIDs != nil {
-			details.ImageTokens = cmp.Or(call.ImageTokens, pending.tokenIDs.Placeholders) // without a reported count, use the placeholder ids
+			// Without a reported count, use the number of placeholder ids.
+			details.ImageTokens = cmp.Or(call.ImageTokens, pending.tokenIDs.Placeholders)
 		}
 		details.ImageTokens = min(max(0, details.ImageTokens), node.InputTokens)
 	}

@@ -12,8 +12,7 @@ import (
 
 // pendingNode is a future node of the trace: a call, a tool run or a wait. Times are ms from the start of the recording.
 //
-// A node's edges lead only to nodes that were placed earlier. A node is placed once its session tree and its inputs are
-// known.
+// A node is placed once its session tree and its inputs are known. It can get an edge only from a placed node.
 type pendingNode struct {
 	kind              trace.Kind
 	call              *journal.Call // nil unless it is a call
@@ -23,7 +22,7 @@ type pendingNode struct {
 	tree              *sessionTree
 	startMs, endMs    float64
 	edges             []pendingEdge
-	endMark           *journal.Mark // the mark of that run's end, if there is one
+	endMark           *journal.Mark // the end of a marked tool run, or nil
 	inferredTool      *toolUse      // set for a tool run that the agent did not mark
 	attempt           int32
 	evidence          string              // how its dependencies were found
@@ -41,8 +40,8 @@ type pendingNode struct {
 	parentSession    string         // the parent of its session, if the client names sessions
 	nextCall         *pendingNode   // the first call that continues it
 	resultCall       *pendingNode   // the first call that brings results of its tool calls
-	subAgentEnds     []*pendingNode // the loose ends for which the calls that continue it wait
-	parallelEnds     []*pendingNode // the loose ends for which the steps that follow it wait
+	subAgentEnds     []*pendingNode // loose ends of sub-agents; the calls that continue this one wait for them
+	parallelEnds     []*pendingNode // loose ends beside this call; the steps after it wait for them too
 	isQuoted         bool           // it is an input of a call that does not continue it
 	isMergedByTiming bool           // only its timing made it a part of its task
 	hasMarkedRuns    bool           // the agent marked the runs of its tools
@@ -58,16 +57,17 @@ type pendingNode struct {
 	outputTokens           int32
 	extendedCall           *pendingNode // the call whose first keepTokens start the prompt in the trace
 	keepTokens             int32
-	repeatsExtendedRequest bool         // its request starts with all of that of the call that it extends
+	repeatsExtendedRequest bool         // its request starts with the whole request of extendedCall
 	blockPrompt            *blockPrompt // set if its prompt has no ids and extends no call
 	indexInTask            int32
 }
 
-// toolUse is a tool call. asker has it in its response, and resultCall has its result in its request.
+// toolUse is a tool call. It is in the response of asker, and its result is in the request of resultCall.
 type toolUse struct {
 	asker, resultCall *pendingNode
 	index             int // among asker's tool calls
-	// hiddenUntilMs is the end of a sub-agent that hid the end of this run, or 0. The run had ended by that time.
+	// hiddenUntilMs is 0, unless the run's end is unknown because the agent also waited for a sub-agent. It is then the
+	// sub-agent's end, by which the run had ended too.
 	hiddenUntilMs float64
 }
 
@@ -98,7 +98,7 @@ const (
 )
 
 // outputTokensBy returns the number of output tokens received by a time, and the arrival time of the last of them.
-// Chunks without token ids get equal shares of the output, which is exact only at the end or with one token per chunk.
+// Chunks without token ids are assumed to be equally long, which is exact only at the end or with one token per chunk.
 func (n *pendingNode) outputTokensBy(timeMs float64) (tokens int32, lastMs float64, exact bool) {
 	if n.call == nil {
 		return 0, n.startMs, false
@@ -132,7 +132,8 @@ func (n *pendingNode) answeredBy(timeMs float64) bool {
 
 // addEdges makes a node depend on others. An edge "fires" when the other node reaches the event that is waited for. The
 // edge that fired last gets the time from then to the node's start as its delay, so a replay keeps that reaction time.
-// A longer time after an inferred join is work that follows whichever call ends last, so each call's edge gets it.
+// If the edges are inferred and the delay exceeds overheadMs, it counts as work that follows whichever call ends last,
+// so every edge from a call gets the delay.
 func (n *pendingNode) addEdges(inferred bool, others ...*pendingNode) {
 	for _, o := range others {
 		edge := n.edgeFrom(o)
@@ -180,7 +181,8 @@ func (n *pendingNode) sourceCall() *pendingNode {
 // dependsOn reports whether a node depends on other, directly or not. seen caches the nodes that do not.
 func (n *pendingNode) dependsOn(other *pendingNode, seen map[*pendingNode]bool) bool {
 	for _, edge := range n.edges {
-		mayLeadThere := edge.from.startMs >= other.startMs && !seen[edge.from] // a node cannot wait for one that starts later
+		// A node cannot wait for one that starts later.
+		mayLeadThere := edge.from.startMs >= other.startMs && !seen[edge.from]
 		if edge.from == other || (mayLeadThere && edge.from.dependsOn(other, seen)) {
 			return true
 		}
@@ -193,8 +195,8 @@ func (n *pendingNode) waitsFor(other *pendingNode) bool {
 	return slices.ContainsFunc(n.edges, func(edge pendingEdge) bool { return edge.from == other })
 }
 
-// edgeFrom returns an edge from other. It fires at other's end or, if other was still running, its
-// latest output or else its start.
+// edgeFrom returns an edge that fires at the other node's end. If that node was still running when n started, the edge
+// fires at its latest output, or at its start if it had no output yet.
 func (n *pendingNode) edgeFrom(other *pendingNode) pendingEdge {
 	if other.endMs <= n.startMs {
 		return pendingEdge{from: other, trigger: trace.Completion, firedMs: other.endMs}
@@ -205,5 +207,4 @@ func (n *pendingNode) edgeFrom(other *pendingNode) pendingEdge {
 	return pendingEdge{from: other, trigger: trace.Dispatch, firedMs: other.startMs}
 }
 
-// roundToMicros rounds ms to whole microseconds.
 func roundToMicros(ms float64) float64 { return math.Round(ms*1000) / 1000 }

@@ -22,8 +22,8 @@ const pieceBytes = 64
 
 // prefixIndex finds the earlier prompt that has the longest common prefix with a new one. A prompt is a list of keys,
 // each of which is a chained hash of everything up to that point, and the index maps a key to a recent prompt that has
-// it. A prompt is entered only to one key beyond what it shares, so text that occurs once takes no memory. The hashes
-// are never written to a file.
+// it. Of the keys that a prompt shares with no other, only the first is stored, so text that occurs once takes no
+// memory. The hashes are never written to a file.
 type prefixIndex map[uint64]*pendingNode
 
 // insert adds a prompt, whose keys keysOf gives. It returns the earlier prompt that shares most leading keys, or nil,
@@ -40,7 +40,9 @@ func (x prefixIndex) insert(
 	if numIndexed > 0 {
 		earlier = x[keys[numIndexed-1]]
 		earlierKeys := keysOf(earlier)
-		numCommon = max(numIndexed, lists.CommonPrefixLen(keys, earlierKeys)) // the two may agree beyond the keys that were entered
+
+		// The two prompts may agree beyond the keys that are stored.
+		numCommon = max(numIndexed, lists.CommonPrefixLen(keys, earlierKeys))
 		earlierHasMore = numCommon < len(earlierKeys)
 		if earlierHasMore {
 			// Index the earlier prompt one key past the fork, so that a third prompt can tell the two apart.
@@ -64,7 +66,9 @@ func (x prefixIndex) addAndMatch(node *pendingNode, reader *journalReader) (earl
 	}
 
 	keys := partKeys(node)
-	forkKey := tasks.BlockID(keys[numEqualParts-1], pieceBytes) // this key means that some prompt goes on after the equal parts
+
+	// forkKey is in the index if some prompt goes on after the equal parts.
+	forkKey := tasks.BlockID(keys[numEqualParts-1], pieceBytes)
 	if earlierHasMore {
 		x[forkKey] = cmp.Or(x[forkKey], earlier)
 	}
@@ -75,7 +79,8 @@ func (x prefixIndex) addAndMatch(node *pendingNode, reader *journalReader) (earl
 		x[forkKey] = node
 	default:
 		earlier, _, _ = x.insert(node, func(o *pendingNode) []uint64 {
-			return pieceKeys(forkKey, wire.WithImageFillers(reader.partText(o, numEqualParts), 2*pieceBytes)) // an image fills a piece
+			// Each image becomes a filler that is long enough to cover a whole piece.
+			return pieceKeys(forkKey, wire.WithImageFillers(reader.partText(o, numEqualParts), 2*pieceBytes))
 		})
 	}
 	return earlier, numEqualParts
@@ -93,7 +98,7 @@ func partKeys(node *pendingNode) []uint64 {
 	return keys
 }
 
-// pieceKeys returns first, followed by a chained hash for each whole piece of a text.
+// pieceKeys returns firstKey, followed by a chained hash for each whole piece of a text.
 func pieceKeys(firstKey uint64, text []byte) []uint64 {
 	keys := []uint64{firstKey}
 	for ; len(text) >= pieceBytes; text = text[pieceBytes:] {

@@ -8,10 +8,10 @@ import (
 )
 
 // prefixMatch is what a prompt has in common with an earlier one. Without token ids, the common prefix is measured in
-// bytes, and gets the same fraction of the prompt's tokens. Prompts are compared by parts: the model, the tools and the
-// system prompt, which together are the preamble, and then each message.
+// bytes, and converted to tokens at the prompt's mean tokens per byte. Prompts are compared by parts: the model, the
+// tools and the system prompt, which together are the preamble, and then each message.
 type prefixMatch struct {
-	earlierCall *pendingNode // the earlier call; nil if nothing is shared
+	earlierCall *pendingNode // nil if nothing is shared
 	numMessages int          // the number of equal leading messages
 	numTokens   int32        // the estimated length of the common prefix
 }
@@ -25,13 +25,13 @@ func prefixDigests(node *pendingNode) []uint64 {
 	return []uint64{node.call.Body}
 }
 
-// addAndMatch indexes a prompt, and returns the earlier prompt with the longest common prefix. A prompt of the same
-// task needs no block ids, so one of another task wins only if it shares over a block more, or alone has the same
-// preamble.
+// addAndMatch indexes a prompt, and returns its best match among the earlier prompts. A match in the same task is
+// preferred, because it needs no block ids. A match in another task wins if it is longer by more than a block, or if it
+// has the prompt's preamble and the match in the same task does not.
 func (m *prefixMatcher) addAndMatch(node *pendingNode, reader *journalReader) (best prefixMatch) {
 	scopes := []*sessionTree{node.tree}
 	if m.usesBlockIDs {
-		scopes = append(scopes, nil) // nil stands for all tasks
+		scopes = append(scopes, nil) // nil is the key of the index of all tasks
 	}
 
 	for _, scope := range scopes {
@@ -60,7 +60,7 @@ func (m *prefixMatcher) estimateMatch(
 ) prefixMatch {
 	match := prefixMatch{earlierCall: earlier, numMessages: max(0, numEqualParts-preambleParts)}
 	var partialTokens int32                                                        // common tokens in the first part that differs
-	if match.numMessages > 0 && match.numMessages == len(prefixDigests(earlier)) { // the new prompt starts with all of the earlier one
+	if match.numMessages > 0 && match.numMessages == len(prefixDigests(earlier)) { // all earlier messages match
 		match.numTokens = earlier.inputTokens
 	} else if numEqualParts >= systemPart {
 		match.numTokens, partialTokens = reader.commonTokens(node, earlier, numEqualParts)
@@ -71,8 +71,9 @@ func (m *prefixMatcher) estimateMatch(
 	}
 	match.numTokens = min(match.numTokens, node.inputTokens, earlier.inputTokens)
 
-	if node.keepTokens > 0 && node.repeatsExtendedRequest { // the request repeats all of the previous turn, node.extendedCall
-		extraMessages := match.numMessages - node.extendedCall.call.Talk.Len() - 1 // messages beyond the extended call's request and response
+	if node.keepTokens > 0 && node.repeatsExtendedRequest {
+		// Count the equal messages beyond the extended call's request and response.
+		extraMessages := match.numMessages - node.extendedCall.call.Talk.Len() - 1
 		if extraMessages < 0 || (extraMessages == 0 && partialTokens <= blockSize) {
 			return prefixMatch{}
 		}
@@ -102,7 +103,9 @@ func (n *pendingNode) tokensIn(bytes int) int32 {
 // first differing part, and is 0 in a redacted recording, which has no text.
 func (r *journalReader) commonTokens(node, earlier *pendingNode, numEqualParts int) (total, partialTokens int32) {
 	t := node.call.Talk
-	text := wire.WithImageFillers(r.partText(node, numEqualParts), t.ImageBytes) // each image becomes as many bytes as its tokens are worth
+
+	// Each image becomes a filler whose length is in proportion to the image's tokens.
+	text := wire.WithImageFillers(r.partText(node, numEqualParts), t.ImageBytes)
 	commonBytes := lists.CommonPrefixLen(text, wire.WithImageFillers(r.partText(earlier, numEqualParts), t.ImageBytes))
 
 	switch {
@@ -115,12 +118,15 @@ func (r *journalReader) commonTokens(node, earlier *pendingNode, numEqualParts i
 	}
 
 	startOffset := r.messageEndOffset(node, numEqualParts-preambleParts-1)
-	commonBytes = max(0, r.messageEndOffset(node, numEqualParts-preambleParts)-startOffset) * commonBytes / max(1, len(text)) // scale to the recorded size
+
+	// Scale the common bytes to the message's recorded size.
+	commonBytes = max(0, r.messageEndOffset(node, numEqualParts-preambleParts)-startOffset) *
+		commonBytes / max(1, len(text))
 	return node.tokensIn(t.Preamble + startOffset + commonBytes), node.tokensIn(commonBytes)
 }
 
 // locateMessage returns the call whose line in the journal has message i of a conversation, and the message's index
-// there. A line omits its first Keep messages, which are those of the call Base.
+// there. A line omits its first Talk.Keep messages, which it shares with the call whose seq is Talk.Base.
 func (r *journalReader) locateMessage(node *pendingNode, i int) (*pendingNode, int) {
 	for range len(r.callsBySeq) { // bounded, in case a damaged journal has a cycle
 		t := node.call.Talk

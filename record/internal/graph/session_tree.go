@@ -87,7 +87,8 @@ func (b *builder) assignSession(node *pendingNode) {
 	if node.session != "" {
 		parent := b.statedParent(node.session, who.Parent)
 		if parent == "" && b.numCallsBySession[node.session] == 0 && b.findOrigin(node).delegation != nil {
-			parent = node.origin.delegation.asker.session // a tool call of that session has this new session's prompt as an argument
+			// A tool call of the asker has this new session's prompt as an argument.
+			parent = node.origin.delegation.asker.session
 		}
 		node.tree = b.forest.treeForSession(node.session, who.Task, parent)
 		node.parentSession = b.forest.parentBySession[node.session]
@@ -103,14 +104,17 @@ func (b *builder) assignSession(node *pendingNode) {
 	switch {
 	case len(calls) == 0:
 		node.session, node.tree = b.forest.addUnnamedSession(traceID, "")
-	case continuesCall, node.origin.delegation == nil && sameAgent(node, calls[0]): // an agent may go on from its own summary
+
+	// The call stays in the session if it continues a call, or if an agent goes on from its own summary.
+	case continuesCall, node.origin.delegation == nil && sameAgent(node, calls[0]):
 		node.session, node.tree = calls[0].session, calls[0].tree
 	default:
 		node.session, node.tree = b.forest.addUnnamedSession(traceID, calls[0].session)
 	}
 }
 
-// relatedCalls returns the call of any task that a call continues. If there is none, it looks up the call's origin.
+// relatedCalls returns the call, in any task, that node continues. If there is none, it returns the calls of node's
+// origin.
 func (b *builder) relatedCalls(node *pendingNode) []*pendingNode {
 	if prev, _ := b.placedCalls.findPredecessor(node, nil); prev != nil {
 		return []*pendingNode{prev}
@@ -136,7 +140,7 @@ func (b *builder) mergeUnnamedTrees(calls []*pendingNode) {
 	}
 }
 
-// merge moves the nodes of the second tree into the first.
+// merge moves the nodes and the sessions of src into dst.
 func (f *sessionForest) merge(dst, src *sessionTree) {
 	if dst == src {
 		return
@@ -164,8 +168,8 @@ func sameAgent(a, b *pendingNode) bool {
 		a.call.Talk.System.Digest == b.call.Talk.System.Digest
 }
 
-// callIdentity returns a call's identity: what its request states, completed by the invocation mark with which the
-// agent announced the call. The id of a bare trace is no identity.
+// callIdentity returns what a call's request states about the call, completed by the invocation mark with which the
+// agent announced it. The identity is empty for an OpenTelemetry trace of just one call, whose id names no job.
 func (b *builder) callIdentity(node *pendingNode) journal.Identity {
 	who := node.call.Who
 	if b.journal.BareTraces[who.Task] {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// maxHandoverMs is the longest time after one agent in which another one may be the next step of a workflow.
+// maxHandoverMs is the longest gap between two tasks with different system prompts that suggests steps of one workflow.
 const maxHandoverMs = 1000
 
 // taskSplitWarning says why the inferred tasks may not be the jobs that really ran, or returns "". The branches and
@@ -65,8 +65,9 @@ func (r *Recording) taskSplitWarning(fromSpans bool) string {
 	return fmt.Sprintf("of %s that no %s names, %s", human.Plural(numUnnamed, "task"), nameSource, reason)
 }
 
-// isHandover reports whether the task that next begins is run by another kind of agent than the task of last. One
-// agent's system prompt may differ from job to job, so such a difference counts only if next follows at once.
+// isHandover is given the last call of one task and the first call of the next. It reports whether different kinds of
+// agent run the two tasks. One agent's system prompt may differ from job to job, so such a difference counts only if
+// the gap is under maxHandoverMs.
 func isHandover(last, next *pendingNode) bool {
 	p, q := preambleOf(last.tree.calls[0]), preambleOf(next)
 	if p.model != q.model || p.tools != q.tools {

@@ -25,7 +25,7 @@ type conversationJSON struct {
 	Messages []json.RawMessage `json:"messages,omitempty"`
 	Prompt   string            `json:"prompt,omitempty"`
 	Reply    json.RawMessage   `json:"reply,omitempty"`
-	// Hidden counts the reply's tokens of reasoning, if it withholds them or has only their summary.
+	// Hidden counts the reply's reasoning tokens, if the reply omits the reasoning or has only a summary of it.
 	Hidden int32 `json:"hidden_reasoning,omitempty"`
 	// Previous is the call whose conversation the server holds and continues, or the id of its response if the
 	// call is unknown. Conversation is the server's id for it, if the request names that instead.
@@ -56,10 +56,7 @@ func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Cal
 
 	prev := node.precedingCall()
 	if prev != nil && prev.call.Talk != nil {
-		conv.Keep = lists.CommonPrefixLen(
-			node.call.Talk.Joined().Chain,
-			prev.call.Talk.Joined().Chain,
-		)
+		conv.Keep = lists.CommonPrefixLen(node.call.Talk.Joined().Chain, prev.call.Talk.Joined().Chain)
 	}
 	if conv.Keep > 0 {
 		conv.Extends = prev.id
@@ -75,7 +72,7 @@ func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Cal
 		conv.Previous = node.continuedCall.id
 	}
 
-	// The journal's messages serve as they are only if both forms omit the same number of messages.
+	// The stored messages can be used unchanged only if the journal and the trace omit equally many.
 	if conv.Keep != talk.Keep {
 		conv.Messages = r.loadMessages(node, call, conv.Keep)
 	}
@@ -93,13 +90,11 @@ func (r *journalReader) sharedTextIfChanged(current, prev journal.SharedJSON) js
 	return r.sharedText(current.Digest)
 }
 
-// loadMessages returns the messages of a call from index first on. The journal omits a call's first Keep messages, so
-// they are fetched from the call Base, and so on. Missing messages are null. call is node.call with its text loaded.
+// loadMessages returns the messages of a call from firstIndex on. The journal omits a call's first Talk.Keep messages,
+// so they are fetched along the chain of Talk.Base. Missing messages are null. call is node.call with its text loaded.
 func (r *journalReader) loadMessages(node *pendingNode, call *journal.Call, firstIndex int) []json.RawMessage {
-	messages := slices.Repeat(
-		[]json.RawMessage{json.RawMessage("null")},
-		max(firstIndex, len(node.call.Talk.Joined().Chain)),
-	)
+	messages := slices.Repeat([]json.RawMessage{json.RawMessage("null")},
+		max(firstIndex, len(node.call.Talk.Joined().Chain)))
 	end := len(messages)
 	for range len(r.callsBySeq) { // bounded, in case a damaged journal has a cycle
 		from := min(max(0, call.Talk.Keep), end)

@@ -14,8 +14,8 @@ const (
 	noticeMs = 5000
 )
 
-// reactionMs returns how near to the end of a wait an event must lie to count as its cause: a tenth of the wait, within
-// the limits of a reaction, and never more than a quarter.
+// reactionMs returns how shortly before the end of a wait an event must happen to count as having ended the wait. That
+// is a tenth of the wait, clamped between quickReactionMs and slowReactionMs, but at most a quarter of the wait.
 func reactionMs(waitMs float64) float64 {
 	return min(max(quickReactionMs, waitMs/10), slowReactionMs, waitMs/4)
 }
@@ -32,7 +32,8 @@ func startingFrom(calls []*pendingNode, ms float64) []*pendingNode {
 	return calls[sort.Search(len(calls), func(i int) bool { return calls[i].startMs >= ms }):]
 }
 
-// startingNear returns up to maxCandidates of such calls that started within distanceMs of a time.
+// startingNear returns up to maxCandidates calls that started within distanceMs of a time. The calls must be sorted by
+// their starts.
 func startingNear(calls []*pendingNode, ms, distanceMs float64) []*pendingNode {
 	calls = startingFrom(calls, ms-distanceMs)
 	count := len(calls) - len(startingFrom(calls, ms+distanceMs))

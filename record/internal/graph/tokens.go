@@ -46,7 +46,7 @@ func (b *builder) setTokenCounts(node *pendingNode) {
 		return
 	}
 
-	// A prompt that starts with its base's tokens has ids only if the base can supply all of those.
+	// A prompt that starts with its base's tokens has ids only if the base can supply all of those tokens.
 	if ids.Base != 0 && ids.Keep > 0 {
 		base := b.callsBySeq[ids.Base]
 		if base == nil {
@@ -63,7 +63,6 @@ func (b *builder) setTokenCounts(node *pendingNode) {
 	node.promptState, node.inputTokens = hasIDs, node.keepTokens+newPromptTokens
 }
 
-// hasOutputIDs reports whether the ids of a call's output are known.
 func (n *pendingNode) hasOutputIDs() bool { return n.tokenIDs != nil && n.tokenIDs.OutputFrom != "" }
 
 // contextTokens returns the length of a call's context: its prompt ids, followed by its output ids
@@ -110,8 +109,8 @@ func (n *pendingNode) readContext(buffer []uint32, from, to int32) []uint32 {
 	return ids
 }
 
-// linkPrefix finds the call in the same task whose tokens a prompt extends. That is the journal's base, unless the base
-// is in another task or not in the trace. Otherwise the prompt keeps what it shares with the call that it follows.
+// linkPrefix finds the call in the same task whose tokens a prompt extends. It keeps the journal's base if the base is
+// an earlier call of the same task. Otherwise the prompt keeps what it shares with its preceding call.
 func (b *builder) linkPrefix(node *pendingNode) {
 	if o := node.extendedCall; o != nil && o.tree == node.tree && o.startMs < node.startMs {
 		return
@@ -148,10 +147,11 @@ func (n *pendingNode) precedingCall() (latest *pendingNode) {
 	return latest
 }
 
-// estimateKeepTokens estimates how many of prev's tokens a prompt without ids starts with. A request that repeats
-// prev's conversation keeps prev's prompt, and also prev's output if it repeats that verbatim. If the system prompt,
-// the tools or earlier messages have changed, the request keeps what the server reports as cached, unless
-// [builder.sharePrefixes] finds more.
+// estimateKeepTokens estimates how many of prev's tokens a prompt without ids starts with, and sets
+// node.repeatsExtendedRequest. The estimate is 0 unless node.matchedBy is one of the listed kinds of evidence. A
+// request that repeats prev's conversation keeps prev's prompt, and also prev's output if it repeats the output
+// verbatim. If the system prompt, the tools or earlier messages have changed, the request keeps what the server reports
+// as cached, unless [builder.sharePrefixes] finds more.
 func estimateKeepTokens(node, prev *pendingNode) int32 {
 	if !slices.Contains([]string{RepeatedMessages, ToolIDs, Response, RepeatedPrompt, Dropped}, node.matchedBy) {
 		return 0
@@ -162,7 +162,9 @@ func estimateKeepTokens(node, prev *pendingNode) int32 {
 	switch {
 	case !node.repeatsExtendedRequest:
 		tokens = min(tokens, max(node.call.Cached, 0))
-	case node.matchedBy == RepeatedPrompt || node.matchedBy == Dropped || lacksReasoning(node, prev): // prev's output is not repeated
+
+	// The request repeats prev's prompt, but not its output.
+	case node.matchedBy == RepeatedPrompt || node.matchedBy == Dropped || lacksReasoning(node, prev):
 		tokens = prev.inputTokens
 	}
 	return min(tokens, node.inputTokens)
@@ -180,8 +182,8 @@ func lacksReasoning(node, prev *pendingNode) bool {
 	return reasoned && (isTooShort || isStripped)
 }
 
-// repeatsRequest reports whether a request starts with all of prev's request. The first request's Talk must be whole
-// (Joined).
+// repeatsRequest reports whether node's request starts with all of prev's request. node.call.Talk must have all its
+// messages, as after [journal.ChatHistory.Joined].
 func repeatsRequest(node, prev *pendingNode) bool {
 	talk, prevTalk := node.call.Talk, prev.call.Talk
 	if node.matchedBy == ToolIDs && strings.HasPrefix(talk.Roles, "t") { // OpenTelemetry may give only the new messages
@@ -200,8 +202,6 @@ func repeatsRequest(node, prev *pendingNode) bool {
 // commonPrefixTokens returns the length of the common prefix of a call's prompt and prev's context.
 func (b *builder) commonPrefixTokens(node, prev *pendingNode) int32 {
 	end := min(node.inputTokens, prev.contextTokens())
-	b.inputBuf, b.outputBuf =
-		node.readContext(b.inputBuf, 0, end),
-		prev.readContext(b.outputBuf, 0, end)
+	b.inputBuf, b.outputBuf = node.readContext(b.inputBuf, 0, end), prev.readContext(b.outputBuf, 0, end)
 	return int32(lists.CommonPrefixLen(b.inputBuf, b.outputBuf))
 }

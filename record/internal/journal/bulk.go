@@ -20,8 +20,8 @@ type jsonSlice struct {
 	offset int
 }
 
-// strip appends object to dst, and moves its bulk into b instead. kind says what the object is: "call", "ids", "talk",
-// or "" for the whole line.
+// strip appends the object to dst without its bulk members, which it stores in b. kind says what the object is: "call",
+// "ids", "talk", or "" for the whole line.
 func (b *bulkMembers) strip(dst []byte, object jsonSlice, kind string) []byte {
 	dst = append(dst, '{')
 	mayNest := kind == "" || kind == "call"

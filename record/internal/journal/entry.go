@@ -22,10 +22,10 @@ type Entry struct {
 	Lost   *LossCounts   `json:"lost,omitempty"`
 	End    *End          `json:"end,omitempty"`
 	Server *trace.Server `json:"server,omitempty"`
-	// Spare is a backup of the ids and messages of an earlier line. Later calls are stored relative to those, and must
-	// survive damage to that line.
+	// Spare is a backup of the ids and messages of an earlier line. Later calls are stored relative to that line, and
+	// must stay readable if it is damaged.
 	Spare *Spare `json:"spare,omitempty"`
-	// Waiting marks a call whose ids are still to be looked up. A later line of ids settles it.
+	// Waiting marks a call whose ids are still to be looked up. A later IDs entry for the call ends the wait.
 	Waiting *PendingLookup `json:"waiting,omitempty"`
 }
 
@@ -65,7 +65,7 @@ const (
 	Unsupported = "unsupported_api"
 )
 
-// Spare is the part of a call that other calls build on.
+// Spare is a backup of the parts of a call that later calls are stored relative to. Of is the call's Seq.
 type Spare struct {
 	Of        int64        `json:"of"`
 	IDs       *IDs         `json:"tokens,omitempty"`
@@ -176,14 +176,15 @@ type IDs struct {
 	Keep       int32  `json:"keep,omitempty"`
 	Own        []byte `json:"own,omitempty"`
 	Output     []byte `json:"output,omitempty"`
-	// Placeholders counts the tokens of the prompt that stand for images.
+	// Placeholders counts the prompt's image placeholder tokens.
 	Placeholders int32 `json:"placeholders,omitempty"`
 
-	ownRange, outputRange idRange // their places in the file, which the index keeps instead of Own and Output
+	// The index keeps these locations in the file instead of Own and Output.
+	ownRange, outputRange idRange
 }
 
-// ChatHistory is a request's conversation. Digests use a salt that is never stored, so they reveal only whether messages are
-// equal. They let package graph find which call continues or quotes which, even without the text.
+// ChatHistory is a request's conversation. Digests use a salt that is never stored, so they reveal only whether
+// messages are equal. They let package graph find which call continues or quotes which, even without the text.
 type ChatHistory struct {
 	// System holds the leading system messages, and Offered the tool definitions.
 	System  SharedJSON `json:"system,omitzero"`
@@ -192,8 +193,8 @@ type ChatHistory struct {
 	// (system, user, assistant, tool result).
 	Chain []uint64 `json:"chain,omitempty"`
 	Roles string   `json:"roles,omitempty"`
-	// Asked is the digest of all messages without the model, to recognize a retry on another model. It is 0 in older
-	// journals.
+	// Asked is a digest of the messages that does not depend on the model, to recognize a retry on another model. It is
+	// 0 in older journals.
 	Asked uint64 `json:"asked,omitempty"`
 	// Next is the digest of the conversation with the response appended.
 	Next    uint64     `json:"next,omitempty"`
@@ -219,8 +220,8 @@ type ChatHistory struct {
 	// message has no reasoning.
 	Reasoned bool `json:"reasoned,omitempty"`
 	Stripped bool `json:"stripped,omitempty"`
-	// The first Keep messages come from call Base and include Answered tool results. If Cut is set,
-	// Chain, Roles and Answers omit these messages.
+	// The first Keep messages come from call Base, and Answered is the number of tool results among them. If Cut is
+	// set, Chain, Roles and Answers omit these messages.
 	Base     int64 `json:"base,omitempty"`
 	Keep     int   `json:"keep,omitempty"`
 	Answered int   `json:"answered,omitempty"`
@@ -243,9 +244,9 @@ type SharedJSON struct {
 	Text   json.RawMessage `json:"text,omitempty"`
 }
 
-// Quote records that a message repeats the response of the call with seq Of, or an equal response. Result is the id of
-// the tool call in whose result the quote stands, or "" for other text. Only older journals set Arg: the message then
-// repeats an argument of the tool call with that id in Of's response.
+// Quote records that a message repeats the response of the call whose Seq is Of, or an equal response. Result is the id
+// of the tool call whose result contains the quote, or "" for other text. Only older journals set Arg, the id of a tool
+// call in the quoted response: the message then repeats an argument of that tool call.
 type Quote struct {
 	Of     int64  `json:"of"`
 	Arg    string `json:"arg,omitempty"`
@@ -328,13 +329,12 @@ func PackIDs(ids []uint32) []byte {
 	return b
 }
 
-// UnpackIDs reverses Pack, ignoring an incomplete last id.
+// UnpackIDs reverses [PackIDs], ignoring an incomplete last id.
 func UnpackIDs(b []byte) []uint32 {
 	ids := make([]uint32, len(b)/4)
 	for i := range ids {
 		p := b[4*i:]
-		ids[i] = uint32(p[0]) | uint32(p[1])<<8 |
-			uint32(p[2])<<16 | uint32(p[3])<<24
+		ids[i] = uint32(p[0]) | uint32(p[1])<<8 | uint32(p[2])<<16 | uint32(p[3])<<24
 	}
 	return ids
 }

@@ -20,11 +20,7 @@ func (e *Entry) withoutBaseMessages() *Entry {
 // linkToBase connects a conversation that was cut to its base. If the base is missing or too short, as after damage to
 // the journal, only the new messages remain.
 func (h *ChatHistory) linkToBase(base *ChatHistory) {
-	if base == nil ||
-		h.Keep < 0 ||
-		h.Keep > base.Len() ||
-		h.Answered < 0 ||
-		h.Answered > base.numToolResults() {
+	if base == nil || h.Keep < 0 || h.Keep > base.Len() || h.Answered < 0 || h.Answered > base.numToolResults() {
 		h.Base = 0
 		h.Keep = 0
 		h.Answered = 0
@@ -57,8 +53,8 @@ func (h *ChatHistory) NewAnswers() []string {
 	return h.Answers[min(max(h.Answered, 0), len(h.Answers)):]
 }
 
-// Joined undoes [Entry.withoutBaseMessages]: its result has the digests, roles and answers of the whole conversation.
-// The result is not cached, because keeping it for all calls would take memory quadratic in a session's length.
+// Joined undoes [Entry.withoutBaseMessages]: its result has the Chain, Roles and Answers of the whole conversation. The
+// result is not cached, because keeping it for all calls would take memory quadratic in a session's length.
 func (h *ChatHistory) Joined() *ChatHistory {
 	if h == nil || h.base == nil {
 		return h

@@ -98,7 +98,8 @@ func (l *Loader) readCall(c *Call) (*Call, bulkMembers) {
 	return loaded, bulk
 }
 
-// addMessages gives a call its messages. keep decides whether they are a copy or refer to the loader's buffer.
+// addMessages splits the line's messages into c.Talk.Messages. retain is [bytes.Clone] to copy them, or [slices.Clip]
+// to leave them in the loader's buffer.
 func (b *bulkMembers) addMessages(c *Call, retain func([]byte) []byte) {
 	for _, m := range jsonElements(jsonSlice{text: retain(toValidUTF8(b.messages.text))}) {
 		c.Talk.Messages = append(c.Talk.Messages, m.text)
@@ -120,7 +121,8 @@ func (i *IDs) Lengths() (own, output int32) {
 		i.outputRange.numTokens + int32(len(i.Output)/4)
 }
 
-// Own fills dst with a prompt's own ids, those after the Keep tokens of its base, from a position on. They must exist.
+// Own fills dst with a prompt's own ids, which follow the Keep tokens of its base, starting at index fromID. The
+// requested ids must exist.
 func (l *Loader) Own(dst []uint32, ids *IDs, fromID int) {
 	l.unpack(dst, ids.Own, ids.ownRange, fromID)
 }
@@ -130,8 +132,8 @@ func (l *Loader) Output(dst []uint32, ids *IDs, fromID int) {
 	l.unpack(dst, ids.Output, ids.outputRange, fromID)
 }
 
-// unpack fills dst with token ids from position from on. The ids are in the range inFile, or, if that is empty, in the
-// slice ids. Only the part of the base64 text that covers the wanted ids is read.
+// unpack fills dst with token ids, starting at index fromID. It reads them from the range inFile, or from the slice
+// packed if that range is empty. Only the part of the base64 text that covers the wanted ids is read.
 func (l *Loader) unpack(dst []uint32, packed []byte, inFile idRange, fromID int) {
 	if len(dst) == 0 {
 		return
@@ -139,10 +141,8 @@ func (l *Loader) unpack(dst []uint32, packed []byte, inFile idRange, fromID int)
 
 	if inFile.size > 0 {
 		const groupIDs, groupChars = 3, 16 // three ids take 16 characters of base64
-		start, end := fromID/groupIDs*groupChars, min(
-			(fromID+len(dst)+groupIDs-1)/groupIDs*groupChars,
-			int(inFile.size),
-		)
+		start, end := fromID/groupIDs*groupChars,
+			min((fromID+len(dst)+groupIDs-1)/groupIDs*groupChars, int(inFile.size))
 		text, _ := l.read(inFile.offset+int64(start), int32(end-start))
 		var err error
 		l.idBuf, err = base64.StdEncoding.AppendDecode(l.idBuf[:0], text)

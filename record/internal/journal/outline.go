@@ -29,18 +29,17 @@ type idRange struct {
 // lineDecoder parses lines. Its results may refer to the line, but not to its own buffer.
 type lineDecoder struct{ strippedLine []byte }
 
-// shortestMask is the shortest text that hides a secret.
+// shortestMask is what the shortest secret becomes when it is masked with asterisks.
 var shortestMask = bytes.Repeat([]byte("*"), minSecretLen)
 
-// isWellFormed reports whether a line is valid JSON. A matching checksum (verified) normally vouches for that, unless a
-// secret was masked, which may have broken the syntax. A line of an older journal has no checksum and one member. An
-// unverified line with two members has a checksum that does not match.
+// isWellFormed reports whether a line is intact JSON. verified means that its checksum matches, which suffices unless a
+// secret was masked, since masking may break the syntax. An unverified line must have exactly one member, as in older
+// journals without checksums. A second member is a checksum that does not match.
 func isWellFormed(line []byte, verified bool) bool {
 	if verified && !bytes.Contains(line, shortestMask) {
 		return bytes.HasSuffix(line, []byte(`"}`)) // the checksum does not cover its own end
 	}
-	return json.Unmarshal(line, new(Entry)) == nil &&
-		(verified || len(gjson.ParseBytes(line).Map()) == 1)
+	return json.Unmarshal(line, new(Entry)) == nil && (verified || len(gjson.ParseBytes(line).Map()) == 1)
 }
 
 // decode parses a line, except for its bulk. ok is false unless the entry has exactly one member.
@@ -71,7 +70,8 @@ func toValidUTF8(text []byte) []byte {
 	return bytes.ToValidUTF8(text, []byte("\ufffd"))
 }
 
-// decodeOutline parses the line at an offset, and replaces what grows with a call's size by its place.
+// decodeOutline parses the line at an offset into an outline, which keeps the locations of the large parts instead of
+// their content.
 func (d *lineDecoder) decodeOutline(line []byte, offset int64) (entry Entry, ok bool) {
 	entry, bulk, ok := d.decode(line)
 	if !ok {

@@ -24,16 +24,17 @@ type Journal struct {
 	Damage  linelog.Damage
 	Running bool     // its recorder is still writing
 	Notes   []string // warnings from its producer
-	// FromSpans is set if the journal was made of OpenTelemetry spans. BareTraces then holds the ids of the traces
-	// that are just one call. Such an id names no job, because a job without a root span has one for each call.
+	// FromSpans is set if the journal was made of OpenTelemetry spans. BareTraces is then true for the id of each trace
+	// that is just one call. Such an id does not identify a job, because a job without a root span gets a new trace id
+	// for each call.
 	FromSpans  bool
 	BareTraces map[string]bool
-	Digest     string // identifies the bytes
+	Digest     string // a hash of the input's bytes
 	file       io.ReaderAt
 }
 
-// Open indexes the journal at path. progress, if set, receives the fraction that has been read. The
-// journal must be closed.
+// Open indexes the journal at path. progress, if set, receives the fraction that has been read. The caller must close
+// the journal.
 func Open(path string, progress func(fraction float64)) (*Journal, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -142,8 +143,7 @@ func (b *indexBuilder) add(e Entry) {
 	b.Entries = append(b.Entries, e)
 }
 
-// restoreFromSpare puts a spare, the backup of a call's ids and messages, in the place of the original line if that is
-// missing.
+// restoreFromSpare restores a call's ids and messages from their backup if the original line is missing.
 func (b *indexBuilder) restoreFromSpare(s *Spare) {
 	if b.callsBySeq[s.Of] == nil {
 		c := s.damagedCall()

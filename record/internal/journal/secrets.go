@@ -18,7 +18,7 @@ const (
 // secretList holds the texts to mask, the newest last.
 type secretList []secret
 
-// secret is a text and its JSON spellings. JSON can escape some characters in several ways, and
+// secret is a text and its JSON encodings. JSON can escape some characters in several ways, and
 // messages are stored as agents wrote them.
 type secret struct {
 	text      string
@@ -88,7 +88,6 @@ func (s secretList) mask(line []byte) {
 	}
 }
 
-// occursIn reports whether a secret occurs in JSON text.
 func (s secretList) occursIn(text []byte) bool {
 	return slices.ContainsFunc(s, func(sec secret) bool {
 		return slices.ContainsFunc(sec.encodings, func(encoded []byte) bool { return bytes.Contains(text, encoded) })
@@ -110,7 +109,7 @@ func (s secretList) occursOnTape(c *Call) bool {
 	return c.Talk != nil && s.occursIn(c.Talk.Reply)
 }
 
-// Mask hides texts in JSON, in place, as a journal does.
+// Mask overwrites the secret texts in a line of JSON, in place, as a [Writer] does.
 func Mask(line []byte, texts []string) []byte {
 	var s secretList
 	for _, text := range texts {

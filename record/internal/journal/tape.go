@@ -46,8 +46,7 @@ func (t *Tape) Add(ms float64, piece []byte) {
 		head--
 	}
 
-	for head+tail < maxShared &&
-		piece[len(piece)-1-tail] == t.lastPiece[len(t.lastPiece)-1-tail] {
+	for head+tail < maxShared && piece[len(piece)-1-tail] == t.lastPiece[len(t.lastPiece)-1-tail] {
 		tail++
 	}
 	for tail > 0 && !utf8.RuneStart(piece[len(piece)-tail]) {
@@ -55,11 +54,8 @@ func (t *Tape) Add(ms float64, piece []byte) {
 	}
 
 	const pieceBytes = 40 // the size of a Piece without its text
-	t.Pieces = append(t.Pieces,
-		Piece{ms, head, string(piece[head : len(piece)-tail]), tail})
-	t.lastPiece, t.sizeBytes =
-		append(t.lastPiece[:0], piece...),
-		t.sizeBytes+pieceBytes+len(piece)-head-tail
+	t.Pieces = append(t.Pieces, Piece{ms, head, string(piece[head : len(piece)-tail]), tail})
+	t.lastPiece, t.sizeBytes = append(t.lastPiece[:0], piece...), t.sizeBytes+pieceBytes+len(piece)-head-tail
 }
 
 // Size returns the memory that Add has used, in bytes.

@@ -69,7 +69,7 @@ func newWriter(lines, blobs linelog.Disk) *Writer {
 	return &Writer{lines: &linelog.File{Disk: lines}, blobs: &linelog.File{Disk: blobs}}
 }
 
-// writeHeader writes the first two lines.
+// writeHeader writes the start line, and reserves the line that counts losses.
 func (w *Writer) writeHeader(start *Start) error {
 	start.Schema, start.Version = Schema, Version
 	line, err := w.secrets.encodeLine(&Entry{Start: start})
@@ -101,7 +101,7 @@ func (w *Writer) Hide(texts ...string) {
 	}
 }
 
-// Reveals reports whether JSON text holds one of the texts to hide.
+// Reveals reports whether JSON text contains a secret that was passed to [Writer.Hide].
 func (w *Writer) Reveals(text []byte) bool {
 	w.mu.Lock()
 	secrets := slices.Clone(w.secrets)
@@ -119,7 +119,7 @@ func (w *Writer) Append(e *Entry) bool {
 		return false
 	}
 
-	// The previous entry's spare is written now, and this entry's spare takes its place.
+	// If this entry has a spare, the pending spare is written now, and the new one waits in its place.
 	if spare != nil {
 		line = append(line, w.pendingSpare...)
 	}
@@ -151,12 +151,7 @@ func (w *Writer) encode(e *Entry) (line, spare []byte, err error) {
 
 	if c := e.Call; c != nil && (c.IDs != nil || c.Talk != nil) {
 		spare, err = secrets.encodeLine(&Entry{
-			Spare: &Spare{
-				Of:      c.Seq,
-				IDs:     c.IDs,
-				Talk:    c.Talk.requestOnly(),
-				Experts: c.Experts,
-			},
+			Spare: &Spare{Of: c.Seq, IDs: c.IDs, Talk: c.Talk.requestOnly(), Experts: c.Experts},
 		})
 	} else if e.IDs != nil {
 		spare, err = secrets.encodeLine(&Entry{Spare: &Spare{Of: e.IDs.Seq, IDs: e.IDs}})
@@ -177,7 +172,7 @@ func (s secretList) encodeLine(e *Entry) ([]byte, error) {
 	return linelog.Seal(b.Bytes()), nil
 }
 
-// countLoss counts an entry that could not be written.
+// countLoss counts an entry that could not be written, and tries to update the counts in the file.
 func (w *Writer) countLoss(e *Entry, cause error) {
 	if inner, ok := errors.AsType[*fs.PathError](cause); ok {
 		cause = inner.Err
@@ -231,6 +226,5 @@ func (w *Writer) Close() (err error) {
 	if w.lost.Entries > 0 {
 		err = w.writeLost()
 	}
-	return errors.Join(err, w.lines.Sync(), w.lines.Close(),
-		w.blobs.Sync(), w.blobs.Close())
+	return errors.Join(err, w.lines.Sync(), w.lines.Close(), w.blobs.Sync(), w.blobs.Close())
 }

@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// Spill is a scratch file.
+// Spill is a scratch file for the tokens that do not fit into memory.
 type Spill interface {
 	io.ReaderAt
 	io.WriterAt
 }
 
-// tokenStore holds the tokens of the tree's runs: those most recently added or read back in memory, and the others in a
-// file.
+// tokenStore holds the tokens of the tree's runs. The runs that were most recently added or read back are in memory,
+// and the others are in the spill file.
 type tokenStore struct {
 	maxResidentTokens, residentTokens int
 	residentRuns                      []*tokenRun // oldest first
@@ -60,7 +60,8 @@ func (s *tokenStore) admit(r *tokenRun, tokens []uint32) {
 	s.residentRuns = append(s.residentRuns, r)
 }
 
-// evict frees a run's tokens, after writing them to the file unless they are there. If that fails, they are lost.
+// evict frees a run's tokens, after writing them to the spill file unless it has them already. If the write fails, the
+// tokens are lost.
 func (s *tokenStore) evict(r *tokenRun) {
 	if r.spillOffset < 0 {
 		s.buffer = s.buffer[:0]

@@ -30,8 +30,8 @@ type branchKey struct {
 	firstToken uint32
 }
 
-// New returns an empty tree that keeps about limit tokens in memory, and the others in spill. If
-// spill fails, matches get shorter, but never wrong.
+// New returns an empty tree that keeps about maxResidentTokens in memory, and the other tokens in the spill file. If
+// that file fails, matches get shorter, but never wrong.
 func New(maxResidentTokens int, spill Spill) *Tree {
 	return &Tree{
 		branches: map[branchKey]*tokenRun{},
@@ -73,7 +73,6 @@ func (t *Tree) walk(p position, ids []uint32) position {
 	}
 }
 
-// commonPrefixLen returns the length of the common prefix.
 func commonPrefixLen(a, b []uint32) int {
 	n, end := 0, min(len(a), len(b))
 	for n+16 <= end && [16]uint32(a[n:]) == [16]uint32(b[n:]) { // many at a time

@@ -47,12 +47,10 @@ func (s *Span) normalize() {
 	kind := strings.ToLower(s.stringAttr(
 		"openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
 	describesRequest := s.stringAttr(
-		"gen_ai.request.model",
-		"gen_ai.latency.time_to_first_token",
-		"gen_ai.latency.e2e",
-	) != ""
+		"gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != ""
 	if kind == "" && describesRequest && s.stringAttr("gen_ai.usage.output_tokens") != "" {
-		kind = "llm" // conventions before 1.27 have no operation name, and vLLM's llm_request spans no model either
+		// Conventions before 1.27 have no operation name, and vLLM's llm_request spans also lack the model.
+		kind = "llm"
 	}
 	if kind == "llm" && s.onlyFillsTemplate() {
 		kind = ""

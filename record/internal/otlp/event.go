@@ -19,7 +19,7 @@ type spanEvent struct {
 	body       jsonObject // nil if there are only attributes
 }
 
-// eventFromLog converts a log record. Older records have their name in the spanEvent.name attribute.
+// eventFromLog converts a log record. Older records have their name in the attribute "event.name".
 func eventFromLog(r plog.LogRecord) spanEvent {
 	e := spanEvent{
 		name:       r.EventName(),
@@ -106,7 +106,7 @@ func (e *spanEvent) mergedFields() jsonObject {
 	return fields
 }
 
-// parseMessageList parses a JSON list of messages.
+// parseMessageList parses and normalizes a JSON list of messages. It returns nil for other text.
 func parseMessageList(list string) (messages []jsonObject) {
 	if json.Unmarshal([]byte(list), &messages) != nil {
 		return nil

@@ -38,8 +38,7 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 		subagentTools:      map[*Span]bool{},
 	}
 	out.FromSpans = true
-	out.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).
-		UTC().Format(time.RFC3339Nano)
+	out.Start.Started = time.Unix(0, int64(min(builder.originNs, math.MaxInt64))).UTC().Format(time.RFC3339Nano)
 	endMs := builder.relativeMs(spans[len(spans)-1].EndNs)
 
 	spans, out.Notes = builder.repair(spans)
@@ -62,9 +61,7 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 			builder.addToolRun(s)
 		}
 	}
-	out.Entries = append(out.Entries, journal.Entry{
-		End: &journal.End{Ms: endMs, Unrecorded: numUnrelated},
-	})
+	out.Entries = append(out.Entries, journal.Entry{End: &journal.End{Ms: endMs, Unrecorded: numUnrelated}})
 	return out
 }
 
@@ -105,7 +102,7 @@ type journalBuilder struct {
 	cacheSalts tasks.SaltAliases
 }
 
-// relativeMs converts a Unix time in ns to ms since the start.
+// relativeMs converts a Unix time in ns to ms since originNs. Earlier times become 0.
 func (b *journalBuilder) relativeMs(ns uint64) float64 {
 	return float64(ns-min(ns, b.originNs)) / 1e6
 }
@@ -141,7 +138,6 @@ func (b *journalBuilder) add(e journal.Entry) {
 	b.journal.Entries = append(b.journal.Entries, e)
 }
 
-// addCall writes an inference.
 func (b *journalBuilder) addCall(span *Span) {
 	identity := b.identify(span)
 	b.addSpawn(identity)
@@ -198,7 +194,7 @@ func (b *journalBuilder) addCall(span *Span) {
 		b.histories.Learn(b.seq, call.Talk, reply)
 	}
 
-	// The later span of a tool run finds here the call that it waits for.
+	// addToolRun uses this map to find the call that a tool run waits for.
 	for _, tool := range reply.Tools {
 		b.responseByToolCall[identity.task+"\n"+tool.ID] = call.Response
 	}

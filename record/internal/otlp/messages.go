@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// jsonObject is a JSON object to be written.
 type jsonObject = map[string]any
 
 // request rebuilds a span's chat request. Instrumentations may omit the messages.
@@ -119,13 +118,15 @@ func toChatMessages(text string) (list []jsonObject) {
 
 	for _, m := range gjson.Parse(text).Array() {
 		parts, role := m.Get("parts"), m.Get("role").Str
-		if plain, ok := m.Value().(map[string]any); ok && !parts.Exists() && m.Get("content").Exists() { // already in chat format
+
+		// A message with content and without parts is already in chat format.
+		if plain, ok := m.Value().(map[string]any); ok && !parts.Exists() && m.Get("content").Exists() {
 			list = append(list, normalizeMessage(plain, "user"))
 			continue
 		}
 
-		// A message with tool results and no other content is left out. Otherwise it is listed now, and completed below
-		// through its map.
+		// A message that has only tool results is left out. Any other is appended now, before its tool results. It is a
+		// map, so the loop below can still add to it.
 		message := jsonObject{"role": role}
 		hasToolResults := parts.Get(`#(type=="tool_call_response")`).Exists()
 		if text := chatContent(parts); text != "" || !hasToolResults {

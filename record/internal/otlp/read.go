@@ -87,7 +87,7 @@ func (t *Telemetry) readJSON(text []byte) error {
 	}
 }
 
-// readValue reads one JSON value.
+// readValue adds the spans or log records of one JSON value, whose format it detects from the members.
 func (t *Telemetry) readValue(text []byte) error {
 	var members struct {
 		Logs  json.RawMessage `json:"resourceLogs"`
@@ -118,8 +118,8 @@ func (t *Telemetry) readValue(text []byte) error {
 	return nil
 }
 
-// excerptInError matches the 20 bytes around a syntax error, as jsoniter's Iterator.ReportError quotes them. Its
-// "bigger context" may hold a prompt.
+// excerptInError matches the 20 bytes around a syntax error, as jsoniter's Iterator.ReportError quotes them. The
+// error's "bigger context" is left out, because it may hold a prompt.
 var excerptInError = regexp.MustCompile(`(?s)byte of \.\.\.\|(.*?)\|\.\.\., bigger context`)
 
 // malformedValueError rephrases the error of the OTLP decoder for a JSON value with the given key.
@@ -137,7 +137,7 @@ func notOTLPError(format string, args ...any) *usererr.Error {
 		Remedy("Use the output of an OTLP file exporter, such as the OpenTelemetry Collector's.")
 }
 
-// readFramed parses messages that each follow their length, in four big-endian bytes.
+// readFramed parses messages that each have a 4-byte big-endian length prefix.
 func (t *Telemetry) readFramed(text []byte) error {
 	for n := 1; len(text) > 0; n++ {
 		if len(text) < 4 || uint64(binary.BigEndian.Uint32(text)) > uint64(len(text)-4) {
@@ -157,8 +157,8 @@ func (t *Telemetry) readFramed(text []byte) error {
 	return nil
 }
 
-// readProto parses a message of spans or log records. It cannot be valid as both: a span starts
-// with its trace id where a record has its time.
+// readProto parses a message of spans or log records. No message is valid as both, because a span starts with its trace
+// id where a log record has its time.
 func (t *Telemetry) readProto(text []byte) error {
 	spans, err := (&ptrace.ProtoUnmarshaler{}).UnmarshalTraces(text)
 	if err == nil {

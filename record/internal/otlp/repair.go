@@ -74,9 +74,8 @@ func (s *Span) overlaps(other *Span) bool {
 
 // enclosingCall returns the enclosing inference span, unless a tool run or agent lies between.
 func (f spanForest) enclosingCall(s *Span) *Span {
-	for steps, p := len(f), f.parent(s); p != nil &&
-		steps > 0 && !p.isTool() &&
-		!p.isAgent(); steps, p = steps-1, f.parent(p) {
+	for steps, p := len(f), f.parent(s); p != nil && steps > 0 &&
+		!p.isTool() && !p.isAgent(); steps, p = steps-1, f.parent(p) {
 		if p.isCall() {
 			return p
 		}
@@ -84,8 +83,9 @@ func (f spanForest) enclosingCall(s *Span) *Span {
 	return nil
 }
 
-// overlappingDuplicates finds spans that overlap an earlier one with the same response id or tool call id.
-// Without ids, the same counts under the same parent from another instrumentation suffice.
+// overlappingDuplicates finds spans that overlap an earlier span with the same response id or tool call id. If no id
+// matches, a call from another instrumentation with the same parent and token counts is a duplicate too. The earlier
+// span takes its missing data from the duplicate.
 func overlappingDuplicates(spans []*Span) map[*Span]bool {
 	seen, duplicates := map[[4]string]*Span{}, map[*Span]bool{}
 	for _, span := range spans {

@@ -61,9 +61,7 @@ func (t *Telemetry) attachLogs() {
 	for i := range t.Spans {
 		s := &t.Spans[i]
 		s.events = append(s.events, t.logsBySpan[s.Trace+s.ID]...)
-		slices.SortStableFunc(s.events, func(a, b spanEvent) int {
-			return cmp.Compare(a.timeNs, b.timeNs)
-		})
+		slices.SortStableFunc(s.events, func(a, b spanEvent) int { return cmp.Compare(a.timeNs, b.timeNs) })
 
 		for _, e := range s.events {
 			if e.name == "gen_ai.client.inference.operation.details" {
@@ -112,7 +110,7 @@ func (s *Span) operation() string {
 	return strings.ToLower(strings.TrimSpace(s.stringAttr("gen_ai.operation.name")))
 }
 
-// isCall reports whether the span is an inference that has generated text.
+// isCall reports whether the span's operation is an inference that generates text.
 func (s *Span) isCall() bool {
 	switch s.operation() {
 	case "chat", "text_completion", "generate_content":

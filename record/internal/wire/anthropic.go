@@ -46,13 +46,13 @@ var anthropicParser = apiParser{
 	parseEvent: parseAnthropicEvent,
 }
 
-// previousMessageID returns the id of the response whose thread on the server a request continues, or ""
-// (BetaThreadContinueParams in Anthropic's SDK 2.25). The field of the same name under "diagnostics" holds no state.
+// previousMessageID returns the id of the response that a request continues in a server-side thread, or ""
+// (BetaThreadContinueParams in Anthropic's SDK 2.25). The field of the same name under "diagnostics" is ignored,
+// because it refers to no state on the server.
 func previousMessageID(body jsonObject) string {
 	return body.get("thread").Get("previous_message_id").Str
 }
 
-// parseAnthropicMessage reads a message of a conversation.
 func parseAnthropicMessage(value gjson.Result, salt uint64) Message {
 	message := Message{Role: User, Raw: value.Raw}
 	content := value.Get("content")
@@ -131,15 +131,14 @@ func (r *Reply) parseBlock(index int64, block gjson.Result) {
 	}
 }
 
-// restoreAbortReason completes a message that has ended. vLLM 0.32 makes a message of a chat completion, whose id it keeps,
-// and gives an aborted one no stop reason (_to_anthropic_stop_reason).
+// restoreAbortReason sets Finish to "abort" if a message from vLLM has ended without a stop reason. vLLM 0.32 converts
+// a chat completion to a message and keeps its id, but gives an aborted one no stop reason (_to_anthropic_stop_reason).
 func (r *Reply) restoreAbortReason() {
 	if r.Finish == "" && strings.HasPrefix(r.ID, "chatcmpl-") {
 		r.Finish = "abort"
 	}
 }
 
-// parseAnthropicEvent parses a stream event.
 func parseAnthropicEvent(data jsonObject, reply *Reply) {
 	switch data.get("type").Str {
 	case "message_start":

@@ -16,7 +16,6 @@ const (
 	Generate    API = "generate"    // vLLM /inference/v1/generate
 )
 
-// apiParser holds the parsers for one API.
 type apiParser struct {
 	// pathSuffix is the endpoint's suffix. Prefixes vary between servers, but /messages needs its /v1,
 	// because OpenAI's thread endpoints also end in /messages.

@@ -14,12 +14,13 @@ import (
 type assistantTurn struct {
 	text              string
 	callIDs, callArgs []string // ids and arguments of the tool calls
-	// restDigest is the digest of what else a request has of the response, except reasoning: the names of tools,
-	// references to stored items, server-side tools, compactions and media. It is the same in every process.
+	// restDigest is the digest of the other parts of the response that a request repeats, except reasoning: the names
+	// of tools, references to stored items, server-side tools, compactions and media. It is the same in every process.
 	restDigest uint64
 
-	// references has the digests of the ids of the stored items that the request refers to. [StoredItems] counts those
-	// that are texts or tool calls, and supplies the signature of the response that they repeat.
+	// references has the digests of the ids of the stored items that the request refers to. [StoredItems.resolve] sets
+	// numKnownReferences to the number that refer to known texts or tool calls, and storedSignature to the signature of
+	// the response that the turn repeats.
 	references         []uint64
 	numKnownReferences int
 	storedSignature    uint64
@@ -35,10 +36,8 @@ func (t *assistantTurn) addToRest(v gjson.Result) {
 // addPartsToRest adds the parts of a content that are neither text, reasoning nor a tool call of the client.
 func (t *assistantTurn) addPartsToRest(content gjson.Result) {
 	for _, p := range content.Array() {
-		isKnown := slices.Contains(
-			[]string{"thinking", "redacted_thinking", "reasoning", "tool_use"},
-			p.Get("type").Str,
-		)
+		isKnown := slices.Contains([]string{"thinking", "redacted_thinking", "reasoning", "tool_use"},
+			p.Get("type").Str)
 		if p.IsObject() && !isKnown && !isPresent(firstPresent(p, "text", "refusal")) {
 			t.addToRest(p)
 		}
@@ -46,9 +45,7 @@ func (t *assistantTurn) addPartsToRest(content gjson.Result) {
 }
 
 func (t *assistantTurn) addToolCall(id, args gjson.Result) {
-	t.callIDs, t.callArgs =
-		append(t.callIDs, id.Str),
-		append(t.callArgs, args.String())
+	t.callIDs, t.callArgs = append(t.callIDs, id.Str), append(t.callArgs, args.String())
 }
 
 func (r *Reply) assistantTurn() assistantTurn {

@@ -28,7 +28,6 @@ var chatRoles = map[string]byte{
 	"function":  Tool,
 }
 
-// parseChatMessage reads a message of a conversation.
 func parseChatMessage(value gjson.Result, salt uint64) Message {
 	message := Message{Role: User, Raw: value.Raw}
 	if role, ok := chatRoles[value.Get("role").Str]; ok {

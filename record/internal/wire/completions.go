@@ -72,15 +72,12 @@ func (r *Reply) parseFirstChoice(body jsonObject) jsonObject {
 	return r.choiceMembers
 }
 
-// parseChoiceIDs reads the ids of a choice.
+// parseChoiceIDs reads the token ids and expert ids of a choice.
 func (r *Reply) parseChoiceIDs(choice jsonObject) {
 	r.setPromptIDs(choice.get("prompt_token_ids"))
 	r.addOutputIDs(choice.get("token_ids"))
 	if npy := choice.get("routed_experts").Str; npy != "" {
-		r.Experts = append(r.Experts, experts.Chunk{
-			NPY:     strings.Clone(npy),
-			Outputs: len(r.OutputIDs),
-		})
+		r.Experts = append(r.Experts, experts.Chunk{NPY: strings.Clone(npy), Outputs: len(r.OutputIDs)})
 		r.extraBytes += len(npy)
 	}
 }
@@ -122,7 +119,7 @@ func (r *Reply) parseExtensions(body, choice jsonObject) {
 	}
 }
 
-// countOr returns the first count, unless it is unknown.
+// countOr returns fallback if count is unknown (negative).
 func countOr(count, fallback int32) int32 {
 	if count < 0 {
 		return fallback

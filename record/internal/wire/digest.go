@@ -15,15 +15,15 @@ func chainDigest(chain, message, salt uint64) uint64 {
 	return xxh3.HashSeed(b[:], salt)
 }
 
-// inputDigest hashes a non-assistant message. It ignores null members; cache_control, which moves as
-// a conversation grows; and the message's id, which clients make up and models do not see. A string
-// equals a list of one text part.
+// inputDigest hashes a non-assistant message, or a part of an assistant message. It ignores null members;
+// cache_control, which moves as a conversation grows; and the message's id, which clients make up and models do not
+// see. A string has the same digest as a list of one text part.
 func inputDigest(role byte, v gjson.Result, salt uint64) uint64 {
 	h := xxh3.NewSeed(salt)
 	_, _ = h.Write([]byte{role})
 
-	// The content is hashed last, wherever it stands among the members. An object without content is represented by its
-	// type.
+	// The content is hashed last, whatever its position among the members. For an object without content, the type is
+	// hashed instead.
 	content := v
 	if v.IsObject() {
 		content = gjson.Result{}
@@ -53,7 +53,7 @@ func inputDigest(role byte, v gjson.Result, salt uint64) uint64 {
 	return h.Sum64()
 }
 
-// hashPart hashes a content part.
+// hashPart hashes a content part. A text part hashes like its plain string.
 func hashPart(h *xxh3.Hasher, p gjson.Result) {
 	if p.IsObject() {
 		if kind := p.Get("type").Str; kind == "text" || kind == "input_text" {
@@ -87,7 +87,7 @@ func hashValue(h *xxh3.Hasher, v gjson.Result) {
 	}
 }
 
-// hashMember hashes an object member.
+// hashMember skips cache_control and null members: see [inputDigest].
 func hashMember(h *xxh3.Hasher, key, v gjson.Result) {
 	if key.Str != "cache_control" && v.Type != gjson.Null {
 		hashText(h, ':', key.Str)

@@ -83,8 +83,8 @@ func (r *Request) ImageBytes(reply *Reply) int {
 	return int(min(max(0, totalImageBytes/float64(len(r.Images))), maxImageBytes))
 }
 
-// WithImageFillers returns a message in which each image is replaced by about imageBytes bytes that identify it. The lengths of
-// such texts are then roughly in proportion to their tokens.
+// WithImageFillers returns a message in which each image is replaced by about imageBytes bytes that identify the image.
+// The length of the result is roughly in proportion to its tokens.
 func WithImageFillers(message string, imageBytes int) (text []byte) {
 	const maxImageBytes = 1 << 20
 	for _, image := range imagesIn(message) {

@@ -54,11 +54,10 @@ func authorOf(item gjson.Result) itemAuthor {
 	return byClient
 }
 
-// isReference reports whether an item stands for one that the server has stored. Its type is optional.
+// isReference reports whether an item refers to one that the server has stored. A reference may omit its type.
 func isReference(item gjson.Result) bool {
 	kind := item.Get("type").Str
-	return kind == "item_reference" ||
-		(kind == "" && !item.Get("role").Exists() && item.Get("id").Exists())
+	return kind == "item_reference" || (kind == "" && !item.Get("role").Exists() && item.Get("id").Exists())
 }
 
 // CallID returns the id that links a Responses API tool call to its result.
@@ -79,7 +78,8 @@ type turnBuilder struct {
 	hasModelOutput bool     // it has more than housekeeping
 }
 
-// parseInputItems reads the items of an input.
+// parseInputItems adds the items of a request's input as messages. Consecutive items of the model become one assistant
+// message.
 func (r *Request) parseInputItems(input gjson.Result) {
 	var turn turnBuilder
 	input.ForEach(func(_, item gjson.Result) bool {
@@ -121,7 +121,8 @@ func (t *turnBuilder) ranOnServer(result gjson.Result, id string) bool {
 		result.Get("type").Str == "program_output"
 }
 
-// flushTurn adds a turn to the conversation and empties it.
+// flushTurn adds the collected items to the conversation and resets t. Without any model output, each item becomes a
+// system message.
 func (r *Request) flushTurn(t *turnBuilder) {
 	if t.hasModelOutput {
 		t.assistant.text = t.text.String()

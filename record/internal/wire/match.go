@@ -35,7 +35,8 @@ func otherFieldDigests(root jsonObject, r *Request) (digests map[string]string) 
 	return digests
 }
 
-// CanonicalJSON normalizes JSON: sorted keys, no spaces, and one spelling of numbers and strings.
+// CanonicalJSON normalizes JSON: sorted keys, no spaces, and one encoding of each number and string. Invalid JSON is
+// returned unchanged.
 func CanonicalJSON(text string) string {
 	var v any
 	if json.Unmarshal([]byte(text), &v) != nil {

@@ -33,10 +33,7 @@ func (o jsonObject) read(v gjson.Result) jsonObject {
 // validation would cost more than the parsing.
 func (o jsonObject) parse(text []byte) (members jsonObject, ok bool) {
 	text = bytes.TrimSpace(text)
-	if len(text) < 2 ||
-		text[0] != '{' ||
-		text[len(text)-1] != '}' ||
-		!jsondepth.OK(text) {
+	if len(text) < 2 || text[0] != '{' || text[len(text)-1] != '}' || !jsondepth.OK(text) {
 		return nil, false
 	}
 	return o.read(gjson.ParseBytes(text)), true
@@ -52,10 +49,10 @@ func (o jsonObject) get(name string) gjson.Result {
 	return gjson.Result{}
 }
 
-// ValidJSON reports whether a text is JSON that can be read safely.
+// ValidJSON reports whether a text is valid JSON that is not nested too deeply to parse safely.
 func ValidJSON(text string) bool { return jsondepth.OK([]byte(text)) && gjson.Valid(text) }
 
-// firstPresent returns the first of the paths that is present.
+// firstPresent returns the value at the first of the paths that exists and is not null.
 func firstPresent(v gjson.Result, paths ...string) gjson.Result {
 	for _, path := range paths {
 		if member := v.Get(path); isPresent(member) {

@@ -12,7 +12,8 @@ import (
 // the response, so a server may use an id again. The zero value is empty.
 type StoredItems struct {
 	contentByID map[uint64]uint64
-	// The content of a response is the sum of that of its items, whether they come whole or as references.
+	// A response's content digest is the sum of its items' content digests, whether the items come in full or as
+	// references.
 	responseByContent map[uint64]storedResponse
 }
 
@@ -33,7 +34,7 @@ func itemContentDigest(text string) uint64 {
 
 func itemIDDigest(item gjson.Result) uint64 { return xxh3.HashString(item.Get("id").Str) }
 
-// Add stores the items of the response to a request, which must have been linked.
+// Add stores the items of the response to a request. [Request.Link] must have been called on the request.
 func (s *StoredItems) Add(r *Request, reply *Reply) {
 	if len(reply.outputItems) == 0 || len(r.Chain) == 0 {
 		return
@@ -55,7 +56,8 @@ func (s *StoredItems) Add(r *Request, reply *Reply) {
 	}
 }
 
-// resolve gives a message the digests of the response to a conversation, if its references complete that response.
+// resolve gives m the digest and signature of a stored response, if m's own items and its references together make up
+// that response. conversation is the digest of the messages before m.
 func (s *StoredItems) resolve(conversation uint64, m *Message) {
 	turn := &m.assistant
 	if s == nil || len(turn.references) == 0 {

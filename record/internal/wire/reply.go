@@ -54,7 +54,7 @@ type Reply struct {
 	usageReport       usage.Report
 	extraBytes        int // bytes of tool calls and expert ids
 
-	outputItems []outputItem // those that a later request may refer to
+	outputItems []outputItem // the items that a later request may refer to
 }
 
 // ToolCall is a tool call in a response. It was complete at Ms, after Output ids.
@@ -141,8 +141,8 @@ func (r *Reply) Event(data []byte, ms float64) {
 	})
 }
 
-// parseChunk calls read to parse a chunk, and records the chunk's time if it has content or token ids. Ids that arrive
-// all at once in a final event say nothing about when they were generated, so they alone do not count as a chunk.
+// parseChunk calls parse, and records the chunk's time if it has content or token ids. Ids that arrive all at once in a
+// final event say nothing about when they were generated, so they alone do not count as a chunk.
 func (r *Reply) parseChunk(ms float64, parse func()) {
 	numIDsBefore := len(r.OutputIDs)
 	r.nowMs = ms
@@ -223,7 +223,7 @@ func (r *Reply) Size() int {
 		4*(len(r.PromptIDs)+len(r.OutputIDs)) + 12*len(r.ChunkMs) + 128*len(r.Tools)
 }
 
-// addUsage parses usage objects.
+// addUsage updates the token counts from usage objects, and skips values that are not objects.
 func (r *Reply) addUsage(objects ...gjson.Result) {
 	for _, u := range objects {
 		if u.IsObject() {
@@ -234,15 +234,17 @@ func (r *Reply) addUsage(objects ...gjson.Result) {
 			r.Cached = t.Cached
 			r.Corrected = t.Corrected
 			details := firstPresent(u, "prompt_tokens_details", "input_tokens_details")
-			if n := firstPresent(details, "image_tokens", "multimodal_tokens.image").Int(); n > 0 { // SGLang's name, and vLLM's
+
+			// SGLang calls the count image_tokens, and vLLM multimodal_tokens.image.
+			if n := firstPresent(details, "image_tokens", "multimodal_tokens.image").Int(); n > 0 {
 				r.ImageTokens = int32(min(n, math.MaxInt32))
 			}
 		}
 	}
 }
 
-// addToolFragment adds a fragment to the tool call with an index in the stream. Some servers give all tool calls the
-// same index, so a new id with a name starts a new tool call.
+// addToolFragment adds a fragment to the tool call that has the given index in the stream. Some servers give all tool
+// calls the same index, so a new id with a name starts a new tool call.
 func (r *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolCall {
 	i, ok := r.toolByStreamIndex[index]
 	namesCall := name.Str != "" && id.Str != ""
@@ -270,9 +272,9 @@ func (r *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolC
 	return tool
 }
 
-// Hidden returns how many output tokens are reasoning that the response withholds or only summarizes. If the server
-// does not count reasoning tokens, as Anthropic's does not, they are the output tokens that the visible text does not
-// explain.
+// Hidden returns how many output tokens are reasoning that the response withholds or only summarizes. Some servers,
+// such as Anthropic's, do not count reasoning tokens. For a response with a reasoning block, the count is then
+// estimated as the output tokens minus the tokens of the visible text and tool calls.
 func (r *Reply) Hidden() int32 {
 	const usualBytesPerToken, minBytesPerToken = 4, 2
 	tokens := int(r.usageReport.Reasoning())
@@ -284,7 +286,7 @@ func (r *Reply) Hidden() int32 {
 		tokens = int(r.OutputTokens) - (visibleBytes+usualBytesPerToken-1)/usualBytesPerToken
 	}
 
-	// Nothing is hidden if the reasoning that is shown is long enough to be all of it.
+	// Nothing is hidden if the visible reasoning is long enough to account for all reasoning tokens.
 	if r.reasoning.Len() >= minBytesPerToken*tokens {
 		return 0
 	}
@@ -316,7 +318,6 @@ func (r *Reply) chatMessageWith(text string) json.RawMessage {
 	return marshal(m)
 }
 
-// addOutputIDs appends output ids.
 func (r *Reply) addOutputIDs(v gjson.Result) {
 	if v.IsArray() {
 		r.OutputIDs = r.appendIDsOrFail(r.OutputIDs, v)
@@ -324,7 +325,7 @@ func (r *Reply) addOutputIDs(v gjson.Result) {
 	}
 }
 
-// setPromptIDs sets the prompt ids, once.
+// setPromptIDs keeps only the first list of prompt ids in a response.
 func (r *Reply) setPromptIDs(v gjson.Result) {
 	if v.IsArray() && r.PromptIDs == nil {
 		r.PromptIDs = r.appendIDsOrFail([]uint32{}, v)

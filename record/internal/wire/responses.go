@@ -51,14 +51,13 @@ func (r *Reply) parseResponseFields(body jsonObject) {
 	setString(&r.Finish, body.get("incomplete_details").Get("reason"))
 
 	// vLLM has the ids here, if the client asks with enable_response_messages.
-	if in, out := body.get("input_messages").Get("0.tokens"), body.get("output_messages").Get("0.tokens"); in.IsArray() &&
-		out.IsArray() {
+	if in, out := body.get("input_messages").Get("0.tokens"),
+		body.get("output_messages").Get("0.tokens"); in.IsArray() && out.IsArray() {
 		r.setPromptIDs(in)
 		r.addOutputIDs(out)
 	}
 }
 
-// parseOutputItems reads the items of an output.
 func (r *Reply) parseOutputItems(output gjson.Result) {
 	index := int64(0)
 	output.ForEach(func(_, item gjson.Result) bool {

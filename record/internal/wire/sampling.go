@@ -21,13 +21,13 @@ var samplingFields = setOf(
 	"cache_salt", "priority", "truncation",
 )
 
-// SamplingVersion is stored with a call to say which parameters its recorder kept: 0 for samplingFields, and from 1 on
-// engineFields too. Playback compares parameters, so keeping further ones needs a new version, or requests that send
-// them would no longer match older recordings.
+// SamplingVersion is stored with a call to say which parameters its recorder kept: version 0 kept samplingFields, and
+// later versions keep engineFields too. For version 2, see [KeepsForms]. Playback compares parameters, so keeping more
+// of them needs a new version, or requests that send them would no longer match older recordings.
 const SamplingVersion = 2
 
-// KeepsForms reports whether recordings of a [SamplingVersion] have every form in which a response was sent back.
-// Earlier ones have only the first: see [Forms].
+// KeepsForms reports whether recordings of a [SamplingVersion] have every form in which a response was sent back. Older
+// recordings have only the first form: see [Forms].
 func KeepsForms(version int) bool { return version >= 2 }
 
 // engineFields lists further parameters that change the output.

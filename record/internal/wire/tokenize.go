@@ -12,8 +12,9 @@ import (
 // fields (vLLM 0.32).
 var tokenizeFields = []string{"model", "tools", "chat_template", "chat_template_kwargs", "add_special_tokens"}
 
-// TokenizePrompt returns the /tokenize request for a call's prompt, or nil if it has images, files
-// or unknown items. systemFirst moves later system messages of Anthropic's API to the front.
+// TokenizePrompt returns the /tokenize request for a call's prompt, or nil if there is no such request, as for a
+// Messages or Responses call with images, files or unknown items. systemFirst moves later system messages of
+// Anthropic's API to the front.
 func TokenizePrompt(api API, body []byte, systemFirst bool) []byte {
 	return tokenizeRequest(api, body, nil, systemFirst)
 }
@@ -57,8 +58,8 @@ func TokenizeAnswer(model, text string) []byte {
 	})
 }
 
-// tokenizeRequest builds the /tokenize request for a call, with reply as a last message unless that is nil. It returns
-// nil if the call cannot be expressed so.
+// tokenizeRequest builds the /tokenize request for a call, and appends a non-nil reply as the last message. It returns
+// nil if the call cannot be converted to such a request.
 func tokenizeRequest(api API, body []byte, reply json.RawMessage, systemFirst bool) []byte {
 	root, ok := jsonObject(nil).parse(body)
 	if !ok {
@@ -129,10 +130,7 @@ func withBothReasoningFields(m json.RawMessage) json.RawMessage {
 
 // withMember adds a member to a non-empty object.
 func withMember(m json.RawMessage, name string, v gjson.Result) json.RawMessage {
-	return slices.Concat(
-		[]byte(`{"`+name+`":`+v.Raw+","),
-		bytes.TrimLeft(m, " \t\r\n{"),
-	)
+	return slices.Concat([]byte(`{"`+name+`":`+v.Raw+","), bytes.TrimLeft(m, " \t\r\n{"))
 }
 
 // rawJSON returns a copy of v's JSON.

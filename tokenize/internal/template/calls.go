@@ -60,8 +60,7 @@ func (b *renderBudget) callMethod(args []jinja.Value, kw kwargs) (jinja.Value, e
 		case name == "format":
 			return b.format(args[1].AsString(), args[2:], kw), nil
 		case name == "split" && len(args) > 3 && toInt(args[3]) >= 0: // the engine ignores maxsplit
-			return jinja.FromGoValue(strings.SplitN(args[1].AsString(),
-				b.toText(args[2]), toInt(args[3])+1)), nil
+			return jinja.FromGoValue(strings.SplitN(args[1].AsString(), b.toText(args[2]), toInt(args[3])+1)), nil
 		}
 		return f.Fn(args[2:], kw)
 	})
@@ -146,8 +145,7 @@ func (b *renderBudget) estimateGrowth(name string, size deepSize, args []jinja.V
 			objectBytes+checkedProduct(max(toInt(argumentAt(args, 1)), toInt(kw["width"])), 1),
 		)
 	case "tojson":
-		return checkedProduct(size.items,
-			checkedProduct(size.depth, toInt(kw["indent"]))+len(b.toText(kw["separators"])))
+		return checkedProduct(size.items, checkedProduct(size.depth, toInt(kw["indent"]))+len(b.toText(kw["separators"])))
 	case "split", "wordcount":
 		if argumentAt(args, 1).IsString() {
 			return checkedProduct(strings.Count(text(0), text(1)), objectBytes)
@@ -163,7 +161,6 @@ func (b *renderBudget) estimateGrowth(name string, size deepSize, args []jinja.V
 	return 0
 }
 
-// argumentAt returns args[i], or undefined if it is missing.
 func argumentAt(args []jinja.Value, i int) jinja.Value {
 	if i >= len(args) {
 		return jinja.Undefined()

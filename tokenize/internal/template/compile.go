@@ -55,8 +55,7 @@ func Compile(source string) (t *Template, err error) {
 		}
 
 		// Preserve line numbers for the engine's errors.
-		b.WriteString(t.open + body +
-			strings.Repeat("\n", max(0, lines-strings.Count(body, "\n"))) + t.end + t.text)
+		b.WriteString(t.open + body + strings.Repeat("\n", max(0, lines-strings.Count(body, "\n"))) + t.end + t.text)
 		line += lines + strings.Count(t.text, "\n")
 	}
 

@@ -65,7 +65,7 @@ func (r *rewriter) panicUnexpected() {
 	panic(fmt.Sprintf("unexpected %q", r.peek(0)))
 }
 
-// copyUntil copies the tokens before end.
+// copyUntil consumes the tokens before the token end, and returns them unchanged, each followed by a space.
 func (r *rewriter) copyUntil(end string) (code string) {
 	for len(r.tokens) > 0 && r.peek(0) != end {
 		code += r.next() + " "
@@ -288,9 +288,7 @@ func (r *rewriter) atom() string {
 		return budgetCall("made", "["+r.list("]", r.expression)+"]")
 	case r.accept("{"):
 		return budgetCall("made", "{"+
-			r.list("}", func() string {
-				return inspectCode(r.expression()) + r.expect(":") + r.expression()
-			})+"}")
+			r.list("}", func() string { return inspectCode(r.expression()) + r.expect(":") + r.expression() })+"}")
 	case r.accept("("):
 		// Parentheses either group one expression or make a tuple, which becomes a list.
 		if r.accept(")") {

@@ -71,7 +71,7 @@ func checkedProduct(n, bytes int) int {
 	return checkSize(int(min(float64(max(0, n))*float64(max(0, bytes)), maxValueBytes+1)))
 }
 
-// deepSize is the deep size of a value. Shared parts count once per reference.
+// deepSize is the size of a value with everything nested in it. Shared parts count once per reference.
 type deepSize struct {
 	bytes, items, depth int
 	countsEscapes       bool // strings count with their escapes
@@ -112,7 +112,8 @@ func (s *deepSize) add(v jinja.Value, depth int) {
 	}
 }
 
-// stringBytes allows six bytes, as in \u0001, for a character that may need an escape.
+// stringBytes returns the length of text. With countsEscapes, it counts six bytes, as in \u0001, for each UTF-16 unit
+// that may need an escape.
 func (s *deepSize) stringBytes(text string) (n int) {
 	if !s.countsEscapes {
 		return len(text)
@@ -127,7 +128,7 @@ func (s *deepSize) stringBytes(text string) (n int) {
 	return n
 }
 
-// shallowSize returns the shallow size of a value in bytes.
+// shallowSize estimates the bytes of a value without the values nested in it.
 func shallowSize(v jinja.Value) int {
 	switch {
 	case v.IsList():

@@ -167,8 +167,7 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 		}
 	}
 
-	for i := ends[0]; (step > 0 && i < ends[1]) ||
-		(step < 0 && i > ends[1]); i += step {
+	for i := ends[0]; (step > 0 && i < ends[1]) || (step < 0 && i > ends[1]); i += step {
 		part = append(part, items[i])
 	}
 	return part

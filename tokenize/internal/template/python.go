@@ -21,7 +21,6 @@ type notation struct {
 	sortKeys                      bool
 }
 
-// pythonRepr is the notation of Python's repr.
 var pythonRepr = notation{
 	noneText:  "None",
 	trueText:  "True",
@@ -59,7 +58,7 @@ func JSON(v jinja.Value, options map[string]jinja.Value) string {
 	return n.format(v, "\n")
 }
 
-// format formats v. line is the newline and indentation of the current level.
+// format writes v in the notation. lineBreak is a newline and the indentation of the current level.
 func (n notation) format(v jinja.Value, lineBreak string) string {
 	switch {
 	case v.IsString():
@@ -113,8 +112,8 @@ func pythonFloat(f float64) string {
 	return text
 }
 
-// escapeString backslash-escapes the characters in special and the common control characters. other
-// formats the rest.
+// escapeString backslash-escapes specialChars and the common control characters, and passes each remaining character to
+// formatOther.
 func escapeString(text string, specialChars string, formatOther func(r rune) string) string {
 	var b strings.Builder
 	for _, r := range text {

@@ -20,11 +20,9 @@ func (r *rewriter) statement(body string) (code string) {
 	case "if", "elif":
 		code = keyword + " " + r.expression()
 	case "for":
-		code = "for " + r.copyUntil("in") + r.expect("in") +
-			" " + budgetCall("loop", r.binary(0))
+		code = "for " + r.copyUntil("in") + r.expect("in") + " " + budgetCall("loop", r.binary(0))
 		if r.accept("if") {
-			// reprise_step returns none, so it leaves the condition unchanged and only charges for each item that is
-			// tested.
+			// reprise_step charges for each item tested. It returns none, so the condition is unchanged.
 			code += " if reprise_step(0) or (" + r.expression() + ")"
 		}
 		r.accept("recursive")

@@ -100,7 +100,7 @@ func List(v jsonrow.Value) json.RawMessage {
 	return raw
 }
 
-// ToolCall returns the name and arguments of the tool call with an id, else of the first one.
+// ToolCall returns the name and arguments of the tool call with the given id, or of the first one if none has that id.
 func (m *Message) ToolCall(id string) (name string, args json.RawMessage) {
 	calls := gjson.ParseBytes(m.ToolCalls).Array()
 	if len(calls) == 0 {

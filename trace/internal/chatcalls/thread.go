@@ -39,13 +39,12 @@ type Thread struct {
 func (t *Thread) Add(p *readerkit.Pass, n *trace.Node, prompt []*Message, tools json.RawMessage, reply *Message) {
 	call := Call{API: "chat", Tools: tools, Reply: reply}
 	for call.Keep < min(len(prompt), len(t.prevPrompt)) &&
-		(prompt[call.Keep] == t.prevPrompt[call.Keep] ||
-			reflect.DeepEqual(prompt[call.Keep], t.prevPrompt[call.Keep])) {
+		(prompt[call.Keep] == t.prevPrompt[call.Keep] || reflect.DeepEqual(prompt[call.Keep], t.prevPrompt[call.Keep])) {
 		call.Keep++
 	}
 	call.Messages = prompt[call.Keep:]
 
-	// A call inherits the tools of the call that it extends, so dropping them takes an empty list.
+	// A call inherits the tools of the call that it extends, so a call without tools must state an empty list.
 	if call.Keep > 0 {
 		call.Extends = t.prevCallID
 		if bytes.Equal(tools, t.prevTools) {

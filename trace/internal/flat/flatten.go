@@ -21,7 +21,7 @@ type Turn struct {
 	TimeMs         float64     // NaN if untimed
 	DueMs          float64     // its start if all nodes take their recorded time; NaN in an untimed task
 	PauseMs        float64     // after the previous turn
-	Implied        bool        // the pause follows from the times
+	Implied        bool        // PauseMs was inferred from the start times, so need not be written
 }
 
 // Context returns the number of input and output tokens of the previous turn.
@@ -90,9 +90,7 @@ func (w *Writer) setTimeAndPause(turn *Turn, chain *sessionChain, gapMs float64)
 	}
 
 	// A chain can only express a wait for the end of the previous turn. Other dependencies become a fixed pause.
-	if len(n.After) != 1 ||
-		n.After[0].From != chain.lastNode ||
-		n.After[0].Trigger != trace.Completion {
+	if len(n.After) != 1 || n.After[0].From != chain.lastNode || n.After[0].Trigger != trace.Completion {
 		w.Lose(true, "after")
 		turn.PauseMs = max(0, jsonrow.Micros(gapMs))
 		return
@@ -142,15 +140,10 @@ func (w *Writer) countLostDetails(turn *Turn) {
 	w.Lose(d.Args != nil, "args")
 	w.Lose(d.Result != nil, "result")
 	r := d.Recorded
-	w.Lose(
-		r != nil && (r.StartMs != turn.TimeMs ||
-			!math.IsNaN(r.FirstTokenMs) ||
-			!math.IsNaN(r.EndMs)),
-		"recorded",
-	)
+	w.Lose(r != nil && (r.StartMs != turn.TimeMs || !math.IsNaN(r.FirstTokenMs) || !math.IsNaN(r.EndMs)), "recorded")
 }
 
-// Lose counts a field as left out, if lost is true.
+// Lose counts a field as left out if lost is true, unless Holds lists the field.
 func (w *Writer) Lose(lost bool, field string) {
 	if !lost || slices.Contains(w.Holds, field) {
 		return

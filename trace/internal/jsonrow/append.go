@@ -37,7 +37,6 @@ func AppendText(dst []byte, s string) []byte {
 	return append(dst, '"')
 }
 
-// appendList appends numbers as an array.
 func appendList[T Number](dst []byte, ns []T) []byte {
 	dst = append(dst, '[')
 	for i, n := range ns {

@@ -32,15 +32,15 @@ const (
 	tooDeep
 )
 
-// blameItem says that an invalid value is an item of the field's list.
+// blameItem makes the message for an invalid value refer to an item of the list, not to the whole field.
 func (f *Fault) blameItem() {
 	if f.kind == badValue {
 		f.kind = badItem
 	}
 }
 
-// Wording returns the message of the fault, in which [usererr.This] stands for the field. It is nil for an invalid
-// value, which Value and Want describe.
+// Wording returns the message of the fault, with [usererr.This] as a placeholder for the field's name. It is nil for an
+// invalid value without a custom message, which Value and Want describe.
 func (f *Fault) Wording() *usererr.Error {
 	position := ""
 	if f.Field != "" {
@@ -49,11 +49,7 @@ func (f *Fault) Wording() *usererr.Error {
 
 	switch f.kind {
 	case badItem:
-		return usererr.Invalid(
-			usererr.Words("an item of %s", usererr.This),
-			usererr.Words("%s", f.Value),
-			f.Want,
-		)
+		return usererr.Invalid(usererr.Words("an item of %s", usererr.This), usererr.Words("%s", f.Value), f.Want)
 	case missingField:
 		return usererr.Missing(usererr.This).Remedy("Add %s, which must be %s.", usererr.This, f.Want)
 	case repeatedField:
@@ -78,7 +74,7 @@ func (f *Fault) Wording() *usererr.Error {
 	}
 }
 
-// WrongLength is the message for a list whose length differs from the one that another field sets, as the reason says.
+// WrongLength is the message for a list of the wrong length. noun names its items, and reason explains neededLength.
 func WrongLength(length int, noun string, neededLength int, reason string) *usererr.Error {
 	return usererr.New("%s has %s, but needs %d, %s", usererr.This, human.Plural(length, noun), neededLength, reason)
 }
@@ -96,7 +92,7 @@ func RepeatedID(id, firstUse string) *usererr.Error {
 	return usererr.New("%s must be unique, but %s has %q too", usererr.This, firstUse, id)
 }
 
-// Cycle is the message for dependencies that lead back to their start, as the chain shows.
+// Cycle is the message for a dependency cycle. chain lists the members of the cycle.
 func Cycle(chain string) *usererr.Error {
 	return usererr.New("the links in %s form a cycle: %s", usererr.This, human.Printable(chain)).
 		Remedy("Remove one link of the cycle.")

@@ -170,7 +170,7 @@ func (s *Scanner) Fail(name, value, want string) {
 	s.recordFault(name, Fault{Value: value, Want: want})
 }
 
-// Refuse is [Scanner.Fail] for a fault of any kind. [usererr.This] stands for the field.
+// Refuse is [Scanner.Fail] with a custom message, in which [usererr.This] is a placeholder for the field's name.
 func (s *Scanner) Refuse(name, value, want string, message *usererr.Error) {
 	s.recordFault(name, Fault{Value: value, Want: want, customMessage: message})
 }
@@ -186,7 +186,7 @@ func (s *Scanner) Duplicate() { s.failAs(repeatedField, "the field once") }
 // failValue records that the next value is invalid.
 func (s *Scanner) failValue(want string) { s.failAs(badValue, want) }
 
-// failAs records a fault at the next value. If there is none, the JSON itself is at fault.
+// failAs records a fault at the next value. If that value is missing, it reports broken JSON instead.
 func (s *Scanner) failAs(kind faultKind, want string) {
 	s.skipSpace()
 	switch {
@@ -251,8 +251,8 @@ func (s *Scanner) describeNextValue() string {
 	return s.safeExcerpt(rest[:end])
 }
 
-// safeExcerpt is [Excerpt] for a part of the row. A row of words that is no object is not quoted, since it may be a
-// line of a script with a secret.
+// safeExcerpt is [Excerpt] for a part of the row. It hides a part with letters if the row is not a JSON object, because
+// the file may be a script that contains a secret.
 func (s *Scanner) safeExcerpt(part []byte) string {
 	isObject := bytes.HasPrefix(bytes.TrimLeft(s.line, "[ \t\r\n"), []byte("{"))
 	if !isObject && bytes.ContainsFunc(part, unicode.IsLetter) {

@@ -67,7 +67,6 @@ func (s *Scanner) Raw() []byte {
 // Skip validates and discards any value.
 func (s *Scanner) Skip() { s.Raw() }
 
-// skipValue consumes any value.
 func (s *Scanner) skipValue(depth int) {
 	s.skipSpace()
 	if s.fault != nil {
@@ -190,8 +189,7 @@ func plainPrefixLen(b []byte) int {
 			return n + bits.TrailingZeros64(special)/8
 		}
 	}
-	for n < len(b) && b[n] >= ' ' && b[n] < utf8.RuneSelf &&
-		b[n] != '"' && b[n] != '\\' {
+	for n < len(b) && b[n] >= ' ' && b[n] < utf8.RuneSelf && b[n] != '"' && b[n] != '\\' {
 		n++
 	}
 	return n
@@ -268,7 +266,7 @@ func unescape(dst, text []byte) ([]byte, bool) {
 	return dst, true
 }
 
-// consumeLiteral consumes the literal literal if it is next.
+// consumeLiteral skips whitespace and consumes literal if it is next.
 func (s *Scanner) consumeLiteral(literal string) bool {
 	s.skipSpace()
 	if s.fault != nil || !bytes.HasPrefix(s.line[s.pos:], []byte(literal)) {

@@ -38,7 +38,7 @@ func (t *Tree) Parse(row []byte) Value {
 	return Value{tree: t}
 }
 
-// Faults returns the first fault of each entry in the row.
+// Faults returns the first fault of each entry. An entry is an object in a list, or the row itself.
 func (t *Tree) Faults() []Fault { return t.faults }
 
 func (t *Tree) parseValue(parent int32, key span, depth int) int32 {
@@ -56,7 +56,8 @@ func (t *Tree) parseValue(parent int32, key span, depth int) int32 {
 		if !t.parseIntegerList(index) {
 			t.parseChildren(index, ']', "a comma or ]", depth)
 		}
-	case s.consumeLiteral("NaN") || s.consumeLiteral("Infinity") || s.consumeLiteral("-Infinity"): // Python's json module writes these
+	// Python's json module writes these literals.
+	case s.consumeLiteral("NaN") || s.consumeLiteral("Infinity") || s.consumeLiteral("-Infinity"):
 	default:
 		s.skipValue(depth)
 	}
@@ -153,8 +154,8 @@ func (t *Tree) path(i int32) string {
 	return fmt.Sprintf("%s[%d]", t.path(n.parent), index)
 }
 
-// Unasked yields the name and value of each field that no reader has looked up, in the row and in the
-// objects below it that a reader has entered. Of a list it visits the first element.
+// Unasked yields the name and value of each field that the reader has not looked up. It covers the row and each nested
+// object in which the reader looked up some field. In a list, it visits only the first element.
 func (t *Tree) Unasked(yield func(name string, raw []byte) bool) {
 	t.walkUnasked(0, "", yield)
 }
@@ -181,9 +182,7 @@ func (t *Tree) walkUnasked(parent int32, prefix string, yield func(string, []byt
 		switch {
 		case !n.wasLookedUp && !yield(prefix+string(t.textOf(n.key)), t.textOf(n.text)):
 			return false
-		case n.wasLookedUp &&
-			n.firstChild != 0 &&
-			!t.walkUnasked(c, prefix+string(t.textOf(n.key))+".", yield):
+		case n.wasLookedUp && n.firstChild != 0 && !t.walkUnasked(c, prefix+string(t.textOf(n.key))+".", yield):
 			return false
 		}
 	}

@@ -100,17 +100,16 @@ func (v Value) Fail(want string) {
 // Found is [Value.Fail] with a description in place of the value's text.
 func (v Value) Found(found, want string) { v.recordFault(Fault{Value: found, Want: want}) }
 
-// Refuse is [Value.Found] for a fault of any kind. [usererr.This] stands for the field.
+// Refuse is [Value.Found] with a custom message, in which [usererr.This] is a placeholder for the field's name.
 func (v Value) Refuse(found, want string, message *usererr.Error) {
 	v.recordFault(Fault{Value: found, Want: want, customMessage: message})
 }
 
-// recordFault keeps the first fault of the value's entry: the nearest object around it that is an element of a list, or
-// else the row.
+// recordFault records f unless the value's entry already has a fault or the tree has maxFaults of them. The entry is
+// the nearest enclosing object that is an element of a list, or else the row.
 func (v Value) recordFault(f Fault) {
 	t, entry := v.tree, v.node
-	for entry != 0 &&
-		(t.nodes[entry].key != span{} || !(Value{tree: t, node: entry}).IsObject()) {
+	for entry != 0 && (t.nodes[entry].key != span{} || !(Value{tree: t, node: entry}).IsObject()) {
 		entry = t.nodes[entry].parent
 	}
 
@@ -152,11 +151,8 @@ func (v Value) List() (elements []Value) {
 func (v Value) ListOf(n int, reason string) []Value {
 	elements := v.List()
 	if v.Exists() && len(elements) != n {
-		v.Refuse(
-			human.Plural(len(elements), "value"),
-			human.Plural(n, "value"),
-			WrongLength(len(elements), "value", n, reason),
-		)
+		v.Refuse(human.Plural(len(elements), "value"), human.Plural(n, "value"),
+			WrongLength(len(elements), "value", n, reason))
 		return nil
 	}
 	return elements
@@ -203,7 +199,7 @@ func (v Value) Name() string {
 	return name
 }
 
-// Word returns one of the known words, which may be written in any case.
+// Word returns the text in lower case, and records a fault unless it is one of known. An optional field may be empty.
 func (v Value) Word(known ...string) string {
 	word := strings.ToLower(strings.TrimSpace(v.Text()))
 	if (word != "" || !v.optional) && !slices.Contains(known, word) {
@@ -236,8 +232,7 @@ func (v Value) Int(low, high int64) int64 {
 		return int64(f)
 	}
 	if !v.optional || v.Exists() {
-		v.Fail(fmt.Sprintf("a whole number from %s to %s",
-			human.Count(float64(low)), human.Count(float64(high))))
+		v.Fail(fmt.Sprintf("a whole number from %s to %s", human.Count(float64(low)), human.Count(float64(high))))
 	}
 	return 0
 }

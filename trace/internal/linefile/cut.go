@@ -34,7 +34,7 @@ func CutOf(head []byte) Cut {
 		}
 	}
 
-	// A single line, text that is no object, and an object that closes on its first line are all split by line.
+	// A single line, text that is not an object, and an object that closes on its first line are all split by line.
 	firstLine, rest, _ := bytes.Cut(head, []byte("\n"))
 	rest = bytes.TrimLeft(rest, spaces)
 	if len(rest) == 0 || head[0] != '{' || new(valueSplitter).valueEnd(firstLine) >= 0 {
@@ -67,7 +67,7 @@ var isStructural = [256]bool{
 // valueEnd returns the length of the value that text starts with, or -1 if it needs more
 // text. Called again with a longer text, it resumes where it stopped.
 func (s *valueSplitter) valueEnd(text []byte) int {
-	// A scalar is no valid row, but is passed on for the reader to reject.
+	// A scalar is not a valid row, but is passed on for the reader to reject.
 	if text[0] != '{' && text[0] != '[' {
 		if end := bytes.IndexAny(text[1:], ",]\n"); end >= 0 {
 			return end + 1

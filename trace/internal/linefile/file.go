@@ -117,7 +117,7 @@ func (f *File) isPlain() bool {
 	return f.compression == textfile.Uncompressed && f.encoding == textfile.Encoding{} && !f.isParquet
 }
 
-// Decompress decompresses stored if it is compressed.
+// Decompress unpacks gzip or zstd data, and returns other data unchanged.
 func Decompress(stored []byte) ([]byte, error) {
 	c := textfile.CompressionOf(stored)
 	if c == textfile.Uncompressed {
@@ -130,7 +130,7 @@ func Decompress(stored []byte) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// createUnlinkedTemp creates a temporary file and unlinks it.
+// createUnlinkedTemp creates a file that disappears when it is closed.
 func createUnlinkedTemp() (*os.File, error) {
 	f, err := os.CreateTemp("", "reprise-*")
 	if err != nil {
@@ -196,7 +196,8 @@ func (f *File) Read(sum hash.Hash) (io.ReadCloser, error) {
 	return io.NopCloser(io.MultiReader(f.encoding.Reader(r), drainReader{stored})), nil
 }
 
-// decompress undoes the compression of the stored bytes. Parquet is read at offsets instead.
+// decompress undoes the compression of the stored bytes. A Parquet file needs random access, so it is converted to CSV
+// straight from rawFile.
 func (f *File) decompress(stored io.Reader) (io.Reader, error) {
 	if f.isParquet {
 		return parquetcsv.NewReader(f.rawFile, f.size)

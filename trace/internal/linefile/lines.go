@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// maxLineBytes is the maximum line length in bytes.
 const maxLineBytes = 1 << 28
 
 // ErrLongLine is returned for a line above the length limit.
@@ -159,7 +158,6 @@ func (l *Lines) fill() error {
 	return nil
 }
 
-// trimCR drops a carriage return at the end of a line.
 func trimCR(text []byte) []byte {
 	return bytes.TrimSuffix(text, []byte("\r"))
 }

@@ -36,10 +36,7 @@ func CreateFast(path string) (*Output, error) {
 }
 
 func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, error) {
-	tempPath := filepath.Join(
-		filepath.Dir(path),
-		"."+filepath.Base(path)+"."+strconv.Itoa(os.Getpid()),
-	)
+	tempPath := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."+strconv.Itoa(os.Getpid()))
 	o := &Output{path: path}
 	f, err := os.OpenFile(tempPath, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
 	if err != nil {

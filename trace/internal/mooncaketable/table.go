@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// ForeignFields lists fields that identify similar formats with a different time unit, block size, prompt
-// semantics or dependencies. The Mooncake reader must see them in order to reject them.
+// ForeignFields lists fields that identify similar formats with a different time unit, block size, prompt semantics or
+// dependencies. The conversion keeps these fields, so that the Mooncake reader can reject such files.
 var ForeignFields = []string{"schema", "chat_id", "parent_chat_id", "wait_for", "dependencies", "play_id"}
 
 // columnFields lists Mooncake's own columns.
@@ -77,12 +77,8 @@ func (f Files) JSON(row []byte, place trace.Place) ([]byte, error) {
 // Matches reports whether a header has hash_ids, or Mooncake's columns for sessions.
 func Matches(h *table.Header) bool {
 	return h.Column("hash_ids") >= 0 ||
-		min(
-			h.Column("session_id"),
-			h.Column("delay", "delay_ms"),
-			h.Column("input_length"),
-			h.Column("output_length"),
-		) >= 0
+		min(h.Column("session_id"), h.Column("delay", "delay_ms"),
+			h.Column("input_length"), h.Column("output_length")) >= 0
 }
 
 // Sniff reports whether head starts a Mooncake table.
@@ -96,11 +92,10 @@ func Cut(head []byte) trace.Cut {
 	return trace.CutOf(head)
 }
 
-// tableLayout is the layout of one table.
 type tableLayout struct {
 	*table.Header
 	fieldByColumn  []string // "" for a column that is not read
-	unreadNames    []string // by column: its name as JSON, if it is not read and its name deserves a warning
+	unreadNames    []string // by column: the JSON name of an unread column that deserves a warning, or ""
 	lastHeaderLine int32    // the last line that is not data
 }
 

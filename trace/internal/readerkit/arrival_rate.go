@@ -2,8 +2,7 @@ package readerkit
 
 import "github.com/reprise-sim/reprise/trace"
 
-// MaxPlausibleRate is a rate, in tasks per second, that more likely comes from a wrong time unit than from
-// real traffic.
+// MaxPlausibleRate is the rate, in tasks per second, above which a wrong time unit is more likely than real traffic.
 const MaxPlausibleRate = 1000
 
 // ArrivesTooFast reports whether a trace is short and its tasks arrive faster than perSecond, as when

@@ -63,16 +63,15 @@ func (p *Pass) Scope(session string) uint64 {
 	return 0
 }
 
-// Blocks returns the part of a prompt that ids cover, nil without ids. [PadPrompt] adds
-// the rest once the call has its name.
+// Blocks returns the part of a prompt that ids cover, nil without ids. [PadPrompt] adds the rest once the call has an
+// ID.
 func (p *Pass) Blocks(ids []uint64, tokens int32, scope uint64) *token.Seq {
 	if len(ids) == 0 {
 		return nil
 	}
 	size := p.Header.BlockSize
 	p.Header.Depth = trace.Blocks
-	return p.Slab.Seq(token.Blocks(
-		p.Slab.IDs(ids), size, min(int(tokens), len(ids)*size), scope))
+	return p.Slab.Seq(token.Blocks(p.Slab.IDs(ids), size, min(int(tokens), len(ids)*size), scope))
 }
 
 // PadPrompt pads a partly known prompt with tokens unique to the call.
@@ -82,13 +81,10 @@ func PadPrompt(n *trace.Node) {
 	}
 }
 
-// Prompt gives a named call the prompt that the block ids in v describe.
+// Prompt gives a call the prompt that the block ids in v describe. If the call has no ID yet, the caller must use
+// [PadPrompt] later.
 func (p *Pass) Prompt(n *trace.Node, v jsonrow.Value) {
-	n.Input = p.Blocks(
-		p.BlockIDs(v, n.InputTokens),
-		n.InputTokens,
-		p.Scope(cmp.Or(n.Session, n.ID)),
-	)
+	n.Input = p.Blocks(p.BlockIDs(v, n.InputTokens), n.InputTokens, p.Scope(cmp.Or(n.Session, n.ID)))
 	if n.ID != "" {
 		PadPrompt(n)
 	}
@@ -130,9 +126,7 @@ func (p *Pass) MooncakeCall(id string, v jsonrow.Value) trace.Node {
 		n.InputTokens = input.Tokens()
 	}
 
-	n.Session, n.Priority =
-		v.Opt("session_id").Text(),
-		int32(v.Opt("priority").Int(math.MinInt32, math.MaxInt32))
+	n.Session, n.Priority = v.Opt("session_id").Text(), int32(v.Opt("priority").Int(math.MinInt32, math.MaxInt32))
 	n.NoPriority = !v.Opt("priority").Exists()
 	p.Prompt(&n, ids)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)

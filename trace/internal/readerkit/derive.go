@@ -18,9 +18,7 @@ func shiftToOrigin(t trace.Trace, originMs float64) trace.Trace {
 	}
 
 	r := *t.Report()
-	r.FirstMs, r.LastMs =
-		tasks.ShiftedMs(r.FirstMs, -originMs),
-		tasks.ShiftedMs(r.LastMs, -originMs)
+	r.FirstMs, r.LastMs = tasks.ShiftedMs(r.FirstMs, -originMs), tasks.ShiftedMs(r.LastMs, -originMs)
 	for _, n := range r.Failed {
 		n.Details.Recorded.StartMs -= originMs
 		n.Details.Recorded.EndMs -= originMs

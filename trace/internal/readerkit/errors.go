@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// RejectBlockOptions returns a setting error for each option of block ids that is set. The reason says why they do
-// not apply.
+// RejectBlockOptions returns a setting error for each block id option that is set. reason says why these options do not
+// apply.
 func RejectBlockOptions(blockSize int, ids, cover, reason string) error {
 	var problems setting.Problems
 	rejectIf := func(isSet bool, field string, value any) {
@@ -40,7 +40,8 @@ func DelayOnFirstTurn(place trace.Place, delayMs float64) *trace.Fault {
 	return place.Fault("delay", delay, "none on the first turn of a session").Worded(message)
 }
 
-// MixedClocks returns the error for a time of another kind than the others, which otherTimes describes.
+// MixedClocks returns the error for a time on a different clock from the rest of the trace. otherTimes describes the
+// times of the other rows.
 func MixedClocks(place trace.Place, field, value, otherTimes string) *trace.Fault {
 	fault := place.Fault(field, value, otherTimes)
 	return fault.Worded(usererr.Invalid(usererr.This, usererr.Words("%s", value), otherTimes).

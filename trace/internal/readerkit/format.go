@@ -35,7 +35,7 @@ type Format[R any] struct {
 	Label func(row *R) trace.Label
 	Build func(p *Pass, rows []R, t *trace.Task) error
 
-	validationPass *Pass        // the validation pass, which alone sees the rows that are left out
+	validationPass *Pass        // the only pass that is sure to see the rows that are left out
 	originMs       float64      // set by the validation pass
 	blockSizeFile  *trace.Input // the file whose header stated the block size, or nil
 }

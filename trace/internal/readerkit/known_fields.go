@@ -2,8 +2,8 @@ package readerkit
 
 import "regexp"
 
-// knownFields matches, by format, the fields that it defines and that only look as if a replay needed
-// them: sums, statistics, settings, and counts that repeat what is read.
+// knownFields matches, for each format, the fields that need no warning when they are not read, although their names
+// look relevant to a replay: sums, statistics, settings, and counts that repeat other fields.
 var knownFields = map[string]*regexp.Regexp{
 	"aiperf-profile": regexp.MustCompile(`^(metadata\.conversation_id$|metrics\.)`),
 	"dynamo":         regexp.MustCompile(`(^|\.)(request\.input_tokens$|agent_context\.|tool\.)`),

@@ -8,14 +8,14 @@ import (
 )
 
 // Partition is a column whose value is in the name of a file's folder, as in model=big. Hive, Spark,
-// pandas and DuckDB write tables so, and leave the column out of the files.
+// pandas and DuckDB write tables this way, and leave the column out of the files.
 type Partition struct{ Name, Value string }
 
-// hiveNull is the value of a folder that holds the rows without one.
+// hiveNull is the value in the name of the folder for rows whose column is null.
 const hiveNull = "__HIVE_DEFAULT_PARTITION__"
 
-// PartitionsOf returns the columns in the path of a file. They do not depend on the working directory.
-// Of two folders with one name, the inner counts.
+// PartitionsOf returns the columns in the absolute path of a file, so they do not depend on the working directory. If
+// two folders name the same column, the inner one wins.
 func PartitionsOf(path string) (partitions []Partition) {
 	absPath, err := filepath.Abs(path)
 	if path == "-" || err != nil {
@@ -40,7 +40,7 @@ func PartitionsOf(path string) (partitions []Partition) {
 	return partitions
 }
 
-// unescapeFolder undoes the %2F that stands for a slash, and the like.
+// unescapeFolder decodes escapes such as %2F for a slash. It returns malformed text unchanged.
 func unescapeFolder(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil {
 		return plain

@@ -51,8 +51,7 @@ func (p *Pass) rowError() error {
 	}
 	r := &trace.Refusal{}
 	for _, f := range p.tree.Faults() {
-		r.Faults = append(r.Faults,
-			p.At.Fault(f.Field, f.Value, f.Want).Worded(f.Wording()))
+		r.Faults = append(r.Faults, p.At.Fault(f.Field, f.Value, f.Want).Worded(f.Wording()))
 	}
 	return r
 }
@@ -86,7 +85,7 @@ func (p *Pass) NoteOnCalls(n int, what string) {
 	p.extraCallsByNote[what] += n - 1
 }
 
-// Entries makes the report count the current row as its n calls or messages.
+// Entries makes the report count the current row as n rows, one for each call or message that it holds.
 func (p *Pass) Entries(n int) { p.extraRows += n - 1 }
 
 // LeaveOut counts an entry of the current row that is not used.
@@ -114,7 +113,7 @@ func (p *Pass) Origin(ms float64) float64 {
 	return ms
 }
 
-// finishTask updates the header from a finished task, and returns err.
+// finishTask sets Header.Extended if a call of t reuses another call's tokens. It returns err unchanged.
 func (p *Pass) finishTask(t *trace.Task, err error) error {
 	for i := range t.Nodes {
 		p.Header.Extended = p.Header.Extended || t.Nodes[i].Keep > 0
@@ -186,7 +185,8 @@ func (p *Pass) Record(n *trace.Node, startMs, firstTokenMs, endMs float64) {
 	}
 }
 
-// RecordCached keeps the hit in the prefix cache that a server reported for a call. The call is valid without it.
+// RecordCached stores the number of cached tokens that a server reported, if the call has recorded times. An invalid
+// number gets a note, not a fault, because the call is usable without it.
 func (p *Pass) RecordCached(n *trace.Node, tokens jsonrow.Value) {
 	if tokens.Exists() && !tokens.IsCount() {
 		p.Note("requests whose cached tokens are ignored, because they are not a count")
@@ -224,7 +224,8 @@ func SumDurations(list jsonrow.Value, read func(jsonrow.Value) float64) (ms floa
 // writes to it, so later passes can share it.
 type UniqueNames map[string]trace.Place
 
-// Unique returns name, with the name of the row appended if an earlier row has it.
+// Unique returns name, with the row's default id appended if an earlier row has the same name. For an empty name it
+// returns the default id alone.
 func (n UniqueNames) Unique(p *Pass, name string) string {
 	switch first, ok := n[name]; {
 	case name == "":

@@ -157,8 +157,7 @@ func (c *Cells) Fail(column, want string) { c.failWith(column, want, nil) }
 // failWith is [Cells.Fail] with a message, which may be nil.
 func (c *Cells) failWith(column, want string, message *usererr.Error) {
 	if c.fault == nil {
-		c.fault = c.place.Fault(column, strconv.Quote(c.Text(column)), want).
-			Worded(message)
+		c.fault = c.place.Fault(column, strconv.Quote(c.Text(column)), want).Worded(message)
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	LikeSession
 	LikeParts
 
-	// These change the work of a row.
+	// The kinds from here on mean that a row is not one plain text request.
 	LikeRepeats
 	LikeSampling
 	LikeChoices
@@ -68,11 +68,11 @@ var (
 	likeReasoning = regexp.MustCompile(`reasoning|thinking|thought`)
 	likeModel     = regexp.MustCompile(`(model|\bllm|\bdeployment) ?(name|id|slug|permaslug|alias|version|used|key)?$`)
 	likeSession   = regexp.MustCompile(`(session|conversation|\bconv|dialog|dialogue|thread|\bchat) ?(id|key|uuid|hash)$|(session|conversation)( ?name)?$|^(thread|dialog|dialogue)$`)
-	// A number of tokens that is a limit, a rate, a price, a time or an id is no count of a call's.
+	// A token field that is a limit, a rate, a price, a time or an id does not count the tokens of a call.
 	notTokenCount = regexp.MustCompile(
 		`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
 			`cost|costs|price|usd|ms|us|ns|s|sec|secs|seconds|time|timestamp|at|latency|duration|first|inter|id|ids|type|index|requests|percent)\b|^max`)
-	// Some counts break down another, which includes them.
+	// These counts are parts of another count, which already includes them.
 	countBreakdown = regexp.MustCompile(
 		`(tokens? details?|cache creation) .*\b(text|audio|image|video|prediction|ephemeral)\b`)
 )
@@ -169,7 +169,7 @@ func JoinTruncated(names []string, separator string) string {
 type UnreadFields struct {
 	// Known matches the fields that the format defines and that a replay does not need. It may be nil.
 	Known *regexp.Regexp
-	// Sampled says that only some rows are seen, so that their numbers mean nothing.
+	// Sampled is true if only some rows are seen, so that row counts must not be reported.
 	Sampled bool
 
 	fields map[string]*unreadField
@@ -178,7 +178,7 @@ type UnreadFields struct {
 type unreadField struct {
 	kind            FieldKind
 	hasFittingValue bool
-	rowsByModel     map[string]*int // by each value as it is written, if the field looks like a model
+	rowsByModel     map[string]*int // keyed by the raw value; used if the field looks like a model
 	numObjects      int             // values that were objects; -1 if the field is ignored
 }
 
@@ -188,8 +188,8 @@ const (
 	maxUnreadDepth  = 4
 )
 
-// InSample reports whether the nth row, from 0, is in the sample that is searched when searching every row would cost
-// too much.
+// InSample reports whether row n, counted from 0, is searched for unread fields. Searching every row would cost too
+// much.
 func InSample(n int) bool { return n < 256 || n%61 == 0 }
 
 // See notes a skipped field. value is JSON, or the text of a table's cell.
@@ -225,8 +225,7 @@ func (u *UnreadFields) See(name string, value []byte) {
 func (f *unreadField) countModel(value []byte) {
 	if n := f.rowsByModel[string(value)]; n != nil {
 		*n++
-	} else if len(f.rowsByModel) < maxModels &&
-		f.kind.Fits(strings.Trim(string(value), `"`)) {
+	} else if len(f.rowsByModel) < maxModels && f.kind.Fits(strings.Trim(string(value), `"`)) {
 		f.rowsByModel[string(value)] = new(1)
 	}
 }
@@ -255,8 +254,8 @@ func (u *UnreadFields) add(name string) *unreadField {
 	return f
 }
 
-// Notes returns the warnings about a trace of a format. A field with one model throughout raises none.
-// pickModel says how to read the rows of one model.
+// Notes returns the warnings about the skipped fields. A model field that has the same value throughout raises none.
+// format is the format's name, and pickModel tells the user how to read the rows of one model.
 func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 	var unreadWarnings, workWarnings []string
 	hasSamplingRate := false
@@ -289,7 +288,7 @@ func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 	return notes
 }
 
-// Names lists the skipped fields at the top of the rows.
+// Names lists the skipped top-level fields.
 func (u *UnreadFields) Names() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.fields)), func(name string) bool {
 		parent, _, nested := strings.Cut(name, ".")

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// workFieldPatterns match the words of the names of fields that change the work of a row, and that no reader models.
-// The first matches a whole path, and the others its last name.
+// workFieldPatterns recognise fields that change the work of a row in a way that no reader models. They match the last
+// part of a field's dotted path, split into words.
 var workFieldPatterns = []struct {
 	kind FieldKind
 	name *regexp.Regexp
@@ -37,7 +37,8 @@ func guessWorkKind(name string) FieldKind {
 	lastName := words(name[strings.LastIndexByte(name, '.')+1:])
 	for _, pattern := range workFieldPatterns {
 		isTopLevel := lastName == words(name)
-		// A nested count counts something else, a nested rate may be that of audio, and "image" may be a container's.
+		// When nested, a count may count something else, a sample rate may describe audio, and "image" may be a
+		// container image.
 		needsTopLevel := pattern.kind == LikeRepeats ||
 			pattern.kind == LikeSampling ||
 			lastName == "image" ||
@@ -49,11 +50,11 @@ func guessWorkKind(name string) FieldKind {
 	return LikeNothing
 }
 
-// ChangesWork reports whether a field of this kind makes a row stand for other work than one text request with its
-// counts.
+// ChangesWork reports whether a field of this kind can make a row mean something other than one text request with the
+// stated token counts.
 func (k FieldKind) ChangesWork() bool { return k >= LikeRepeats }
 
-// valueChangesWork reports whether a value of such a field does so.
+// valueChangesWork reports whether value differs from the neutral value of its kind, such as 1 choice or no adapter.
 func (k FieldKind) valueChangesWork(value string) bool {
 	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
 	switch k {
@@ -70,7 +71,7 @@ func (k FieldKind) valueChangesWork(value string) bool {
 	return !isNone && (err != nil || n > 0)
 }
 
-// WorkNote returns the note on fields that change the work. Each of warnings says what one field looks like.
+// WorkNote returns the note on fields that change the work. Each warning says what one field looks like.
 func WorkNote(warnings []string, hasSamplingRate bool) trace.Note {
 	text := JoinTruncated(warnings, ", ") + ", which is not modelled: "
 	if hasSamplingRate {

@@ -42,7 +42,7 @@ type Owner struct {
 	joins        []pendingJoin
 }
 
-// nodeEnd is a node and when it ended. If endUnknown is set, only its start is known.
+// nodeEnd is a node and when it ended. If endUnknown is set, ms is the node's start instead.
 type nodeEnd struct {
 	node       int32
 	ms         float64
@@ -65,7 +65,7 @@ func (o *Owner) Spawn(session string) *Owner {
 	return &Owner{pass: o.pass, task: o.task, session: session, lastCall: o.lastCall}
 }
 
-// SpawnAfter is [Owner.Spawn] for a sub-agent that an earlier call with recorded times started.
+// SpawnAfter is like [Owner.Spawn], but the sub-agent waits for the given call, which must have recorded times.
 func (o *Owner) SpawnAfter(call int32, session string) *Owner {
 	_, endMs := recordedTimes(&o.task.Nodes[call])
 	return &Owner{
@@ -154,8 +154,8 @@ func (o *Owner) CallAfter(n trace.Node, delayMs float64) *trace.Node {
 
 // nextCallEdges returns the dependencies of the agent's next call.
 func (o *Owner) nextCallEdges(startMs float64, cause PauseCause) []trace.Edge {
-	// The call also waits for the sub-agents whose joins are due. Only the edges from those are marked as inferred
-	// below.
+	// The call also waits for the sub-agents whose joins are due. They go after the first numExplicit awaited nodes,
+	// and their edges are marked as inferred.
 	numExplicit := len(o.awaitedNodes)
 	o.joins = slices.DeleteFunc(o.joins, func(j pendingJoin) bool {
 		if startMs >= j.fromMs {
@@ -214,15 +214,10 @@ func (o *Owner) Run(cause PauseCause, name string, startMs, durationMs float64) 
 		o.pass.Note(NoteToolTime)
 	}
 
-	n.After = o.singleEdge(trace.Edge{
-		From:    o.lastCall.node,
-		DelayMs: Gap(o.lastCall.ms, startMs),
-	})
+	n.After = o.singleEdge(trace.Edge{From: o.lastCall.node, DelayMs: Gap(o.lastCall.ms, startMs)})
 	if callStartMs, callEndMs := recordedTimes(call); startMs < callEndMs &&
-		callStartMs < callEndMs &&
-		call.OutputTokens > 0 {
-		tokensWritten := math.Round(float64(call.OutputTokens) *
-			max(0, startMs-callStartMs) / (callEndMs - callStartMs))
+		callStartMs < callEndMs && call.OutputTokens > 0 {
+		tokensWritten := math.Round(float64(call.OutputTokens) * max(0, startMs-callStartMs) / (callEndMs - callStartMs))
 		n.After[0] = trace.Edge{
 			From:     o.lastCall.node,
 			Trigger:  trace.Output,

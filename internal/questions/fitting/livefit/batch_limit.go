@@ -16,23 +16,26 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// vLLM reports its limit on the running requests only in its development mode, so bursts of small requests find it.
-// They grow, so that a low limit never gets a long queue, and lie just above the usual limits of 16, 64 and 256.
+// vLLM reports its limit on the running requests only in its development mode, so bursts of small requests find the
+// limit. The bursts grow, so that a low limit never gets a long queue. Their sizes lie just above the usual limits of
+// 16, 64 and 256.
 const (
 	firstBurst  = 20
 	burstGrowth = 4
 	maxBurst    = 1024 // vLLM's largest default
 )
 
-// burstResult is what the bursts have shown of a rank's limit.
+// burstResult is what the bursts have shown of a rank's batch limit.
 type burstResult struct {
-	Tried   int  `json:"tried"`   // the size up to which they could grow
-	Running int  `json:"running"` // the most requests that ran at once
+	Tried   int `json:"tried"`   // the size of the largest planned burst
+	Running int `json:"running"` // the most requests that ran at once
+
+	// IsLimit is set if Running is the batch limit, and not just a lower bound.
 	IsLimit bool `json:"is_limit"`
 }
 
-// knowsBatchLimit reports whether the limit is configured, reported or measured. SGLang lists all its arguments, so its
-// silence means the default.
+// knowsBatchLimit reports whether the limit is configured, reported or measured. SGLang reports all its arguments, so
+// if the limit is not among them, the default applies.
 func (p *Probe) knowsBatchLimit() bool {
 	s := &p.reportedServer.Settings
 	listsArguments := s.Parallel.Tensor > 0 && s.Engine == "sglang"
@@ -42,7 +45,7 @@ func (p *Probe) knowsBatchLimit() bool {
 		p.index.Batch.IsLimit
 }
 
-// plannedBurst returns the largest burst that is still to be sent. It has no clients if there is none.
+// plannedBurst returns the largest burst that is still to be sent. Its Clients is 0 if no burst is to be sent.
 func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
 	l := Load{
 		Name:   "burst",
@@ -60,7 +63,8 @@ func (p *Probe) plannedBurst(activity serverinfo.Activity) Load {
 	return l
 }
 
-// findBatchLimit sends growing bursts, until one shows the limit, meets other traffic or is refused in part.
+// findBatchLimit sends growing bursts, up to the size of largest. It stops early if a burst shows the limit, meets
+// other traffic or has failed requests.
 func (p *Probe) findBatchLimit(
 	ctx context.Context, status *statusClient, largest Load, opts Options,
 ) (burstResult, error) {
@@ -79,7 +83,8 @@ func (p *Probe) findBatchLimit(
 			return burstResult{}, err
 		}
 
-		// A level is no limit if an earlier burst has exceeded it, or if other traffic may have caused the queue.
+		// This burst's peak is not the limit if an earlier burst exceeded it, or if other traffic may have caused the
+		// queue.
 		result.IsLimit = isLimit && running >= result.Running && saved.Disturbed == ""
 		result.Running = max(result.Running, running)
 
@@ -111,15 +116,15 @@ func (c *statusClient) watchActivity(ctx context.Context) (stop func() []serveri
 	}
 }
 
-// peakRunning returns the most requests that ran on a rank. That is its limit if in several forward passes others
-// waited although the cache had room.
+// peakRunning returns the most requests that ran on a rank at once. isLimit is set if, in several forward passes at
+// that peak, other requests waited although the cache had room.
 func peakRunning(readings []serverinfo.Activity) (running int, isLimit bool) {
 	const minPasses, fullCache = 3, 0.95
 	for _, a := range readings {
 		running = max(running, a.Fullest.Running)
 	}
 
-	blockedPasses := map[int64]bool{} // by the count of tokens after them
+	blockedPasses := map[int64]bool{} // keyed by the output token counter, which identifies a pass
 	for _, a := range readings {
 		r := a.Fullest
 		holdsAnother := r.Usage*float64(running+1) < fullCache*float64(running)
@@ -130,7 +135,8 @@ func peakRunning(readings []serverinfo.Activity) (running int, isLimit bool) {
 	return running, len(blockedPasses) >= minPasses
 }
 
-// BatchLimit says what a finished measurement has shown of the server's limit. It is "" if that was known before.
+// BatchLimit returns a sentence on what a finished measurement has shown of the server's batch limit. It returns "" if
+// the limit was known before, or if there are several pools.
 func (p *Probe) BatchLimit() string {
 	bursts := p.index.Batch
 	switch {
@@ -140,8 +146,7 @@ func (p *Probe) BatchLimit() string {
 		return ""
 	}
 
-	lowerBound := max(1, bursts.Running,
-		maxConcurrentStreams(filepath.Join(p.dir, heavyLoad))/numDecodeRanks(p.plan))
+	lowerBound := max(1, bursts.Running, maxConcurrentStreams(filepath.Join(p.dir, heavyLoad))/numDecodeRanks(p.plan))
 	return fmt.Sprintf(
 		"The server's batch limit is at least %s, and is assumed to be %s: if you know it, add --set %s=N.",
 		human.Count(float64(lowerBound)),

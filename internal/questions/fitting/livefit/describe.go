@@ -91,8 +91,8 @@ func (p *Probe) serverReport(userConfig *config.Base) *serverinfo.Report {
 	return report
 }
 
-// checkAgainst compares the merged configuration with the server's report. Another engine, TP size or model is an error,
-// and any other difference gets a finding.
+// checkAgainst compares the merged configuration with the server's report. Another engine, TP size or model is an
+// error, and any other difference gets a finding. It then runs checkFleet and checkCache, which may replace the plan.
 func (p *Probe) checkAgainst(report *serverinfo.Report) error {
 	resolved, _ := p.mergedConfig.Resolve() // planOf has resolved it without an error
 	differences, err := resolved.Differences(report)
@@ -149,7 +149,7 @@ func (p *Probe) checkFleet(plan *run.Plan) error {
 		speculates = speculates || pool.Engine.Speculative != nil
 	}
 
-	// The server's count may be one of replicas or of data-parallel ranks.
+	// The server may be counting either replicas or data-parallel ranks.
 	reported := max(p.Server.Workers, p.Server.Settings.Parallel.Data)
 	oneServerHasAllRanks := reported == ranks && p.Server.Workers <= 1
 	p.metricsCoverAllRanks = oneServerHasAllRanks || ranks == 1
@@ -168,13 +168,13 @@ func (p *Probe) checkFleet(plan *run.Plan) error {
 	return nil
 }
 
-// cacheTokens returns the tokens that the KV cache of a rank of the last pool holds, which is the one that decodes.
+// cacheTokens returns the KV cache capacity, in tokens, of one rank of the last pool, which is the pool that decodes.
 func cacheTokens(plan *run.Plan) int {
 	e := &plan.Pools[len(plan.Pools)-1].Engine
 	return cmp.Or(e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize), e.NumGPUBlocks*e.BlockSize)
 }
 
-// matchesAnyFinding returns a predicate that reports whether a finding has the text of one of findings.
+// matchesAnyFinding returns a predicate that reports whether a finding has the same text as any in the list.
 func matchesAnyFinding(findings metrics.Findings) func(metrics.Finding) bool {
 	return func(f metrics.Finding) bool {
 		return slices.ContainsFunc(findings, func(other metrics.Finding) bool { return other.Text == f.Text })
@@ -186,8 +186,9 @@ func (s *Server) numericSetting(name string) float64 {
 	return gjson.ParseBytes(s.Settings.Args[name]).Float()
 }
 
-// checkCache warns if the size of the KV cache that the configuration implies is far from the server's.
-// If the report has not sized the cache of a single pool, it also gives the plan the server's blocks.
+// checkCache warns if the KV cache size that the configuration implies is far from the server's. If there is a single
+// pool, and merging the server's report did not set its cache size, checkCache also plans again with the server's
+// number of blocks.
 func (p *Probe) checkCache() error {
 	pool := &p.plan.Pools[0]
 	blockSize := pool.Stated().BlockSize // on one GPU, whereas pool.Engine.BlockSize spans all DCP shards

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// indexFile lists the finished runs in the folder of a measurement. Each lies beside it, under its load's name.
+// indexFile lists the finished runs in the folder of a measurement. Each run is in a subfolder named after its load.
 const indexFile = "measured.json"
 
 // runIndex is the content of indexFile.
@@ -32,7 +32,7 @@ type runIndex struct {
 // savedRun is a finished run.
 type savedRun struct {
 	Load
-	AsText bool `json:"as_text,omitempty"` // the server took no token ids
+	AsText bool `json:"as_text,omitempty"` // the prompts were text, because the server did not accept token ids
 	// LagMs is the p90 of how late the client sent its requests.
 	LagMs float64 `json:"p90_lag_ms"`
 	// Disturbed is a clause on what else the server did meanwhile, or "".
@@ -75,15 +75,15 @@ func (r *runIndex) write(dir string) error {
 	return atomicfile.WriteJSON(filepath.Join(dir, indexFile), r)
 }
 
-// isCurrent reports whether the server has done nothing since the last run. Any other count of tokens may be that of
-// a server that was restarted with other settings.
+// isCurrent reports whether the server has done nothing since the last run. If its token counter has any other value,
+// the server may have been restarted with other settings.
 func (r *runIndex) isCurrent(activity serverinfo.Activity) bool {
 	return activity.Outputs > 0 && activity.Outputs == r.Outputs && activity.Started == r.Started
 }
 
-// matchesServer reports whether the runs are of a server that says the same of itself.
+// matchesServer reports whether s reports the same settings as the server on which the runs were measured.
 func (r *runIndex) matchesServer(s *Server) bool {
-	saved, _ := json.Marshal(r.Server) // both have been JSON
+	saved, _ := json.Marshal(r.Server) // cannot fail: the raw values in both servers came from JSON
 	current, _ := json.Marshal(s)
 	return bytes.Equal(saved, current)
 }

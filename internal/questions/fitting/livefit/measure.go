@@ -26,12 +26,12 @@ import (
 
 // Probe is the measurement of a server.
 type Probe struct {
-	Server *Server // with what was measured of its settings
+	Server *Server // the reported settings, plus any measured batch limit
 	Loads  []Load  // the last one is not fitted
 
 	dir            string   // holds the runs
 	index          runIndex // of dir
-	reportedServer *Server  // only what the server says of itself
+	reportedServer *Server  // only what the server reports
 	userConfig     *config.Base
 	peakClients    int // the clients of the heavy load: see [New]
 
@@ -40,13 +40,13 @@ type Probe struct {
 	plan                  *run.Plan    // of mergedConfig
 	metricsCoverAllRanks  bool         // the server's metrics are those of all configured ranks
 	findings              metrics.Findings
-	blockOverrideFindings metrics.Findings // those that plan has only because it states the server's blocks
+	blockOverrideFindings metrics.Findings // the plan's findings that only [Probe.overrideBlocks] causes
 
 	predictedMs map[Load]float64 // the duration of each load that is to be measured
 }
 
-// New plans the measurement of a server that base describes. dir keeps the runs. peak is the number of clients of the
-// heavy load, which no other load exceeds, or 0 for the usual ones.
+// New plans the measurement of a server that base describes. The runs are saved in dir. peak is the number of clients
+// of the heavy load, which no other load exceeds. If peak is 0, the loads have their usual numbers of clients.
 func New(base *config.Base, s *Server, dir string, peak int) (p *Probe, err error) {
 	p = &Probe{reportedServer: s, userConfig: base, dir: dir, peakClients: peak}
 	p.index, err = readIndex(dir)
@@ -65,7 +65,7 @@ func (p *Probe) reconfigure(bursts burstResult) error {
 		server = server.withArgument("model", server.Model)
 	}
 
-	// If the bursts reached no limit, the assumed one stands, unless more requests ran at once than it allows.
+	// If the bursts reached no limit, keep the assumed limit, unless more requests ran at once than it allows.
 	if !bursts.IsLimit {
 		if err := p.resetFor(server); err != nil {
 			return err
@@ -131,7 +131,7 @@ func Open(base *config.Base, dir string) (p *Probe, err error) {
 // Options say how to measure.
 type Options struct {
 	Live      live.Options // of each replay, without its folder
-	WhileBusy bool         // other traffic is named, and not refused
+	WhileBusy bool         // measure despite other traffic, and report that traffic in a finding
 	Say       func(line string)
 }
 
@@ -236,8 +236,8 @@ func (p *Probe) replayAndSave(ctx context.Context, status *statusClient, load Lo
 	return p.index.write(p.dir)
 }
 
-// updatePlan plans the loads, drops the runs that no longer count, and returns the loads that are to be measured.
-// It prints each load that was not in the plan of its previous call.
+// updatePlan plans the loads, drops the unusable runs, and returns the loads that are still to be measured. It prints
+// the loads that have changed since its previous call, or all loads on the first call.
 func (p *Probe) updatePlan(ctx context.Context, opts Options) (missing []Load, err error) {
 	var printedLoads []Load
 	if p.predictedMs != nil { // nil until the first call
@@ -318,8 +318,8 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 
 	// The server's counters show whether the load had the server to itself.
 	summary := repetition.Summary
-	disturbance, activityAfter, err := p.otherTraffic(
-		ctx, status, activityBefore, summary.InputTokens, summary.OutputTokens)
+	disturbance, activityAfter, err := p.otherTraffic(ctx, status, activityBefore,
+		summary.InputTokens, summary.OutputTokens)
 	if err == nil && ctx.Err() == nil {
 		p.index.Outputs = activityAfter.Outputs
 	}
@@ -344,15 +344,14 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 	}, nil
 }
 
-// toleratesDisturbance reports whether a run counts. disturbance is the clause of [Probe.otherTraffic] on what else
-// the server did, or "".
+// toleratesDisturbance reports whether a run can be used despite a disturbance, which is the clause that
+// [Probe.otherTraffic] returned.
 func (p *Probe) toleratesDisturbance(disturbance string, opts Options) bool {
 	return disturbance == "" || opts.WhileBusy || (disturbance == unobservedClause && p.statesInstances())
 }
 
 var errRequestsFailed = errors.New("requests failed")
 
-// failedRequestsError describes the failed requests of a load.
 func failedRequestsError(load Load, failed live.Failures) error {
 	first := failed.First[0]
 	cause := first.Detail

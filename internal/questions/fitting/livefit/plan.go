@@ -22,10 +22,11 @@ type Load struct {
 	Requests int    `json:"requests"`
 }
 
-// The load whose clients the user may choose, and the one that is not fitted.
+// heavyLoad names the load whose number of clients the user may choose, and heldOutLoad the load that is not fitted.
 const heavyLoad, heldOutLoad = "heavy", "check"
 
-// usualLoads tell the terms apart: the lightest pass, a large batch, long prompts and long contexts.
+// usualLoads are chosen to separate the terms of a correction: the lightest pass, a large batch, long prompts and long
+// contexts.
 var usualLoads = []Load{
 	{Name: "lone", Input: 500, Output: 100, Clients: 1},
 	{Name: heavyLoad, Input: 1000, Output: 200, Clients: 64},
@@ -35,18 +36,18 @@ var usualLoads = []Load{
 }
 
 const (
-	lengthSpread     = 0.3 // of the lengths, up and down; equal ones would keep the clients in lockstep
+	lengthSpread     = 0.3 // lengths vary by this fraction, up and down; equal lengths would keep clients in lockstep
 	maxCacheFraction = 0.7 // of the KV cache that a load may fill, so that no request is preempted
 	minOutputTokens  = 16
-	// A load has some requests for each client, and at least minRequests.
+	// A load has requestsPerClient requests for each client, and at least minRequests in total.
 	requestsPerClient, minRequests = 3, 8
 	// minContext is the context below which the loads would no longer differ.
 	minContext = 128
 )
 
-// planLoads shrinks the usual loads to the context, the KV cache and the largest batch of the servers. All lengths
-// shrink alike, so that the loads stay different. peak replaces the clients of the heavy load and limits all
-// others, unless it is 0.
+// planLoads shrinks the usual loads to fit the servers' context, KV cache and batch limit. All lengths shrink by the
+// same factor, so that the loads stay different. If peak is not 0, it sets the heavy load's number of clients, and caps
+// the number for the other loads.
 func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 	pool := &plan.Pools[len(plan.Pools)-1]
 	ranks := numDecodeRanks(plan)
@@ -62,8 +63,7 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 	// Find the scale at which even the longest request of every load fits.
 	scale := 1.0
 	for _, l := range usualLoads {
-		scale = min(scale,
-			(float64(maxTokens)/(1+lengthSpread)-minOutputTokens)/float64(l.Input+l.Output))
+		scale = min(scale, (float64(maxTokens)/(1+lengthSpread)-minOutputTokens)/float64(l.Input+l.Output))
 	}
 
 	for _, l := range usualLoads {
@@ -74,25 +74,24 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 		if peak > 0 && (l.Name == heavyLoad || l.Clients > peak) {
 			l.Clients = peak
 		}
-		l.Clients = min(l.Clients,
-			ranks*min(usableTokens/(l.Input+l.Output), pool.Engine.MaxNumSeqs))
+		l.Clients = min(l.Clients, ranks*min(usableTokens/(l.Input+l.Output), pool.Engine.MaxNumSeqs))
 		l.Requests = max(minRequests, requestsPerClient*l.Clients)
 		loads = append(loads, l)
 	}
 	return loads, nil
 }
 
-// numDecodeRanks returns the schedulers of the pool that decodes.
+// numDecodeRanks returns the number of ranks in the last pool, which is the one that decodes.
 func numDecodeRanks(plan *run.Plan) int {
 	pool := &plan.Pools[len(plan.Pools)-1]
 	return pool.Instances * pool.Engine.DPSize
 }
 
-// maxRequestTokens returns the most tokens that a request may have. context is the server's, or 0.
+// maxRequestTokens returns the most tokens that a request may have. context is the server's context length, or 0 if
+// unknown.
 func maxRequestTokens(plan *run.Plan, context int) int {
 	usableTokens := int(maxCacheFraction * float64(cacheTokens(plan)))
-	return min(usableTokens,
-		cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, usableTokens))
+	return min(usableTokens, cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, usableTokens))
 }
 
 // warmUpFor returns a short load with the clients and the prompts of the load that has the most clients.
@@ -114,7 +113,7 @@ func (l Load) arrival() workload.Settings {
 }
 
 // trace returns the requests of a load. A replay derives each prompt from its request's id, so another run name gives
-// other prompts. The fractions of multiples of an irrational number spread the lengths evenly.
+// other prompts. The lengths are spread evenly by taking the fractional parts of multiples of an irrational number.
 func (l Load) trace(runName string) trace.Trace {
 	length := func(mean int, multiple float64) int32 {
 		_, fraction := math.Modf(0.5 + multiple)
@@ -126,11 +125,7 @@ func (l Load) trace(runName string) trace.Trace {
 		n := trace.Node{ID: fmt.Sprint(runName, "-", i+1), Line: int32(i + 1), Extends: -1}
 		n.InputTokens = length(l.Input, float64(float64(i)*math.Phi))
 		n.OutputTokens = length(l.Output, float64(float64(i)*math.Sqrt2))
-		tasks[i] = &trace.Task{
-			ID:        n.ID,
-			ReleaseMs: trace.Untimed(),
-			Nodes:     []trace.Node{n},
-		}
+		tasks[i] = &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: []trace.Node{n}}
 	}
 	return trace.Of(trace.Header{}, tasks...)
 }
@@ -140,9 +135,6 @@ func (p *Probe) predictMs(ctx context.Context, l Load) (ms float64, err error) {
 	plan := *p.plan
 	plan.Arrival, plan.Limits = l.arrival(), workload.Limits{}
 	noteEnd := func(r *metrics.Row) { ms = max(ms, r.EndMs) }
-	_, err = run.Rows(ctx, &plan, l.trace(l.Name), run.Options{
-		Row:     noteEnd,
-		Workers: 1,
-	})
+	_, err = run.Rows(ctx, &plan, l.trace(l.Name), run.Options{Row: noteEnd, Workers: 1})
 	return ms, err
 }

@@ -20,19 +20,19 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Server is what a server says of itself.
+// Server holds what a server reports about itself.
 type Server struct {
 	URL        string       `json:"url"`
 	Model      string       `json:"model"`   // the name that it serves
 	Context    int          `json:"context"` // 0 if unknown
-	Workers    int          `json:"workers"` // behind a gateway; 0 if it is none
+	Workers    int          `json:"workers"` // the number behind a gateway; 0 if the server is not a gateway
 	Simulated  bool         `json:"simulated"`
 	Speculates bool         `json:"speculates"`
 	LlamaCpp   bool         `json:"llama_cpp,omitempty"`
 	Settings   trace.Server `json:"settings"`
 }
 
-// Unsimulated says that no simulated engine schedules like the server, or returns "".
+// Unsimulated returns a warning if no simulated engine schedules like the server, and otherwise "".
 func (s *Server) Unsimulated() string {
 	if !s.LlamaCpp {
 		return ""
@@ -40,7 +40,7 @@ func (s *Server) Unsimulated() string {
 	return "The server is llama.cpp, which is not simulated, so a fit describes another engine: measure its capacity with reprise sweep --target."
 }
 
-// batchLimitArg is vLLM's name of its batch limit.
+// batchLimitArg is vLLM's name for its batch limit.
 const batchLimitArg = "max_num_seqs"
 
 // withArgument returns a copy of the server that also reports one of vLLM's arguments.
@@ -55,7 +55,7 @@ func (s Server) withArgument(name string, value any) *Server {
 	return &s
 }
 
-// statusClient fetches the pages of a server.
+// statusClient reads a server's status endpoints, such as /metrics.
 type statusClient struct {
 	client *wire.Client
 	url    string
@@ -77,7 +77,7 @@ func newStatusClient(url string, o *live.Options) *statusClient {
 	return c
 }
 
-// get returns a page, or nil if the server has none.
+// get returns the body of the response, or nil after any error or a status other than 200.
 func (c *statusClient) get(ctx context.Context, path string) []byte {
 	text, status, err := c.client.Get(ctx, c.url+path, c.header)
 	if err != nil || status != http.StatusOK {
@@ -90,8 +90,8 @@ func (c *statusClient) readActivity(ctx context.Context) serverinfo.Activity {
 	return serverinfo.ReadActivity(c.get(ctx, "/metrics"))
 }
 
-// QueryServer reads a server's description. Of several models that it serves, the first counts, as for a recording: vLLM and
-// SGLang list aliases and LoRA adapters after their model.
+// QueryServer reads a server's description. If the server lists several models, QueryServer takes the first, as a
+// recording does, because vLLM and SGLang list aliases and LoRA adapters after their model.
 func QueryServer(ctx context.Context, url string, o *live.Options) (*Server, error) {
 	status := newStatusClient(strings.TrimRight(url, "/"), o)
 	defer status.client.Close()

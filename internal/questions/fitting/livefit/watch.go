@@ -17,7 +17,7 @@ const (
 	pollInterval = 250 * time.Millisecond
 )
 
-// sleep reports whether a time has passed before ctx ended.
+// sleep waits for d, and returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -27,7 +27,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// pollUntil reads the server's activity until it is as wanted, or for two seconds.
+// pollUntil polls the server's activity for up to about two seconds, and returns the last reading. It stops early if
+// wanted accepts a reading, or if the server has no usable metrics.
 func (c *statusClient) pollUntil(ctx context.Context, wanted func(serverinfo.Activity) bool) (a serverinfo.Activity) {
 	for range maxReadings {
 		if !sleep(ctx, pollInterval) {
@@ -41,8 +42,9 @@ func (c *statusClient) pollUntil(ctx context.Context, wanted func(serverinfo.Act
 	return a
 }
 
-// waitOutStaleGauge reads on from a busy reading while the counters stand still. An idle SGLang kept its last number of
-// running requests for 30 s, until its pull requests 26495 and 31517.
+// waitOutStaleGauge keeps polling, for up to 35 s, while the server claims to be busy but its token counters hardly
+// move. Before its pull requests 26495 and 31517, an idle SGLang kept reporting its last number of running requests for
+// 30 s.
 func (c *statusClient) waitOutStaleGauge(ctx context.Context, first serverinfo.Activity) serverinfo.Activity {
 	const maxSeconds = 35
 	a := first
@@ -87,8 +89,10 @@ func (c *statusClient) isBusy(ctx context.Context) bool {
 	return busy
 }
 
-// checkInstances asks for the number of instances if the metrics cannot confirm it. The counter of an engine does,
-// by having all tokens of each load. A frontend names its workers, once they have answered.
+// checkInstances returns an error if more workers answer than are configured, or if neither the metrics nor the user
+// confirm the number of instances. WhileBusy turns both errors off. An engine's counter confirms the number by
+// containing all tokens of each load. A frontend names its workers once they have answered. checkInstances also sets
+// p.index.Uncounted.
 func (p *Probe) checkInstances(activity serverinfo.Activity, opts Options) error {
 	configured := 0
 	for i := range p.plan.Pools {
@@ -115,7 +119,8 @@ func (p *Probe) checkInstances(activity serverinfo.Activity, opts Options) error
 	return nil
 }
 
-// tokenTolerance returns by how many tokens a counter may differ from a load's own, as through health checks.
+// tokenTolerance returns by how many tokens a server's counter may differ from a load's tokens, for example because of
+// health checks.
 func tokenTolerance(tokens int64) int64 { return 32 + tokens/100 }
 
 // otherTraffic compares the server's counters since an earlier reading with the tokens of a load. It returns a clause

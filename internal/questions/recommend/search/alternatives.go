@@ -10,8 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// sizeAlternatives sizes a fleet for each group of listGroups. Without a proof one of them may be cheaper than the
-// best. It then takes the lead, and the step starts again. The result is the best fleet that holds, or nil.
+// sizeAlternatives sizes a fleet for each group that listGroups returns. Without a proof, such a fleet may be cheaper
+// than the best one. That fleet then takes the lead, and the step starts again. The result is the best fleet that
+// holds, or nil.
 func (sel *Selection) sizeAlternatives(
 	ctx context.Context, listGroups func(*alternativeSearch) []rivalGroup,
 ) (*Outcome, error) {
@@ -37,8 +38,8 @@ func (sel *Selection) sizeAlternatives(
 	}
 }
 
-// otherValueGroups lists the values that the best fleet lacks and that still need a fleet. Every GPU type and kind of
-// pools has been explored already.
+// otherValueGroups returns a group for each axis value that the best fleet lacks and that still needs a fleet. Every
+// GPU type and kind of pools has been explored already.
 func (s *alternativeSearch) otherValueGroups() (groups []rivalGroup) {
 	for _, v := range s.otherValues(s.best) {
 		hasFleet := s.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
@@ -60,7 +61,8 @@ func (s *alternativeSearch) otherValueGroups() (groups []rivalGroup) {
 	return groups
 }
 
-// measuredGroups returns the group of the measured shapes, unless the best fleet is one.
+// measuredGroups returns one group with the shapes for which [space.Shape.IsMeasured] is true, or nil if the best fleet
+// has such a shape.
 func (s *alternativeSearch) measuredGroups() []rivalGroup {
 	if s.best.IsMeasured() {
 		return nil
@@ -81,21 +83,21 @@ const roughCostFactor = 1.25
 // alternativeSearch sizes the fleets that are shown beside the best one.
 type alternativeSearch struct {
 	*Selection
-	best, bestSinglePool *Outcome // the cheapest single pool may be nil
+	best, bestSinglePool *Outcome // bestSinglePool may be nil
 	heldValues           space.Labels
 }
 
 // rivalGroup holds shapes of which the answer names the cheapest fleet, such as all those with one router.
 type rivalGroup struct {
 	shapes      []*space.Shape
-	axis        string // whose value they share, or ""
-	isShown     bool   // it has a row on the first screen, so its size must be exact
-	isRequested bool   // the user has asked for them, so all are searched
+	axis        string // the axis on which the shapes have the same value, or ""
+	isShown     bool   // the group has a row on the first screen, so its size must be exact
+	isRequested bool   // the user has asked for the group, so its other shapes are searched too
 }
 
-// sizeGroup sizes the shape of a group that is most like the best fleet. If that never passes, it sizes the one that is
-// most like the best single pool. It searches the other shapes too if the user asked for the group, or if no
-// measured shape has passed.
+// sizeGroup sizes the shape of a group that is most like the best fleet. If no size passes, it sizes the shape that is
+// most like the best single pool. It searches the other shapes too if the group is requested, or if it is the measured
+// group and still has no fleet.
 func (s *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (err error) {
 	var sized *Outcome
 	limit := UpTo(s.scope.MaxGPUs)
@@ -137,7 +139,6 @@ func (s *alternativeSearch) sizeGroup(ctx context.Context, group rivalGroup) (er
 	if s.scope.Axes == nil && narrowed != nil && sized != nil {
 		shapes = narrowed
 	}
-	_, err = s.baseSearch.findAcrossCells(
-		ctx, shapes, limit.Below(sized), cmp.Or(sized, s.best))
+	_, err = s.baseSearch.findAcrossCells(ctx, shapes, limit.Below(sized), cmp.Or(sized, s.best))
 	return err
 }

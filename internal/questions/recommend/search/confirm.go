@@ -14,17 +14,19 @@ import (
 )
 
 // confirmationStages plans the confirmation from the traffic of the winner's run. A fleet that is overloaded by 2 %
-// passes on a short trace, because the trace ends before its queue has grown. So it must also pass on 3 copies, on 9,
-// and on all that [sweep.RepetitionOf] asks for. There are no stages if the traffic cannot be repeated.
+// passes on a short trace, because the trace ends before the queue has grown. So the fleet must also pass on 3 copies,
+// on 9, and on as many as [sweep.RepetitionOf] asks for. There are no stages on an excerpt, or if the traffic cannot be
+// repeated.
 func (s *Search) confirmationStages(winner *Outcome) (stages []*Search) {
 	full, ok := sweep.RepetitionOf(winner.Point.Plan, winner.Trial)
 	if !ok || winner.onExcerpt {
 		return nil
 	}
 
-	// In this list, 0 stands for all copies.
+	// In this list, 0 means all copies.
 	for _, copies := range []int{sweep.MinCopies, sweep.MinCopies * sweep.MinCopies, 0} {
-		if 2*copies > full.Copies || (copies > 0 && !s.usesShortcut(fewCopiesFirst)) { // this stage would save too little work
+		// An early stage with over half of the copies would save too little work.
+		if 2*copies > full.Copies || (copies > 0 && !s.usesShortcut(fewCopiesFirst)) {
 			continue
 		}
 		repetition := full
@@ -59,7 +61,8 @@ func (s *Search) prefetchConfirmation(o *Outcome) {
 	})
 }
 
-// needsNoCopies reports whether a fleet is exempt from the copies. None is once they have refuted the winner.
+// needsNoCopies reports whether a fleet may skip the confirmation stages. No fleet may once the leader has failed one
+// of them.
 func (sel *Selection) needsNoCopies(o *Outcome) bool {
 	return sel.stages[0].traffic.Copies.Exempts(o.Trial) &&
 		!sel.isRefuted(sel.baseSearch.Leader())
@@ -118,7 +121,7 @@ func (sel *Selection) TestRivals(ctx context.Context) error {
 }
 
 // recordConfirmation records in answer how the best fleet was confirmed, and returns that fleet. If best is nil because
-// no fleet holds, it records the refutation of the winner on the given traffic, and returns that one.
+// no fleet holds, it records how the leader of the given traffic failed on the copies, and returns that leader.
 func (sel *Selection) recordConfirmation(
 	ctx context.Context, best *Outcome, answer *study.Recommendation,
 ) (*Outcome, error) {
@@ -170,8 +173,8 @@ func (sel *Selection) isRefuted(o *Outcome) bool {
 	})
 }
 
-// steadyPrices returns what a million output tokens, and a million of all tokens, cost on repeated traffic.
-// If it arrives by the clock, the time in which its last calls end does not count.
+// steadyPrices returns the cost of a million output tokens, and of a million tokens of any kind, on repeated traffic.
+// If tasks arrive at fixed times, the time after the last copy, in which the remaining calls finish, is not billed.
 func steadyPrices(o *Outcome, r sweep.Repetition) (usdPerMillionOutput, usdPerMillionTokens *float64) {
 	timeFraction := 1.0
 	if r.Clocked {
@@ -181,10 +184,10 @@ func steadyPrices(o *Outcome, r sweep.Repetition) (usdPerMillionOutput, usdPerMi
 		study.FiniteOrNil(timeFraction * o.Figure(summarykey.USDPerMillionTokens))
 }
 
-// Size finds the cheapest size of a shape that also passes the stages of the rivals. For a brief answer it finds
-// only a rough size on the given traffic, unless the copies have shown that this traffic is too short to size a fleet.
-// Once they have raised the answer by over a tenth, only hints are rough.
-// like is a guess of the size. It returns the run of s, which is [TrafficSources.Checks] or [TrafficSources.Hints], or nil.
+// Size finds the cheapest size of a shape that also passes on [TrafficSources.Rivals], and returns its outcome without
+// copies, or nil. s is [TrafficSources.Checks] or [TrafficSources.Hints], and guess is the size to start from. A brief
+// answer gets only a rough size from s, unless the copies have shown that the given traffic is too short to size a
+// fleet. Once the copies have raised the winner's cost by over 10 %, sizes on Checks are no longer rough.
 func (sel *Selection) Size(
 	ctx context.Context, s *Search, shape *space.Shape, guess space.Candidate, limit Limit,
 ) (*Outcome, error) {
@@ -207,8 +210,8 @@ func (sel *Selection) Size(
 	return sel.baseSearch.Try(ctx, o.Candidate)
 }
 
-// AtLeast returns a shape's run with the instances of another fleet, if o has fewer GPUs than
-// that fleet. Otherwise it returns o, which may be nil.
+// AtLeast returns o if it is nil or costs at least as much as floor. Otherwise it tries the shape of o with the
+// instance counts of floor, and returns that outcome.
 func (sel *Selection) AtLeast(ctx context.Context, o, floor *Outcome) (*Outcome, error) {
 	if o == nil || o.Cost() >= floor.Cost() {
 		return o, nil

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/trial"
 )
 
-// explore is [Search.Explore] for the given traffic. A long log or a large batch job is searched on its excerpt,
-// which only proposes fleets: none becomes a finalist before it has passed on all of the traffic. If the two
-// disagree, all of the traffic is searched.
+// explore is [Search.Explore] for the given traffic. A long log or a large batch job is searched on an excerpt, which
+// only proposes fleets: none becomes a finalist before it has passed on the full traffic. If the results on the excerpt
+// and on the full traffic disagree, the full traffic is searched.
 func (sel *Selection) explore(ctx context.Context, gpus int) (err error) {
 	if sel.excerptSearch != nil {
 		return nil
@@ -81,10 +81,13 @@ func (sel *Selection) proposeFleet(ctx context.Context, gpus int, fullSearch *Se
 	return sel.breakTies(ctx, best, sel.baseSearch.nearTies)
 }
 
-// agreesWithExcerpt reports whether the leader on all of the traffic costs about as much as the proposed fleet, and
-// fares about as it does on the excerpt, or better although it passes there too.
+// agreesWithExcerpt checks the excerpt against the leader on the full traffic. The leader must cost about as much as
+// the proposed fleet. Run on the excerpt, it must reach the load, lose few cache hits, and have a similar attainment or
+// a lower one that still passes. Without a leader, the two agree if the proposed fleet failed too.
 func (sel *Selection) agreesWithExcerpt(ctx context.Context, excerpt *Search, proposed *Outcome) (bool, error) {
-	const maxHitRateLoss = 0.1 // fraction of the prompt tokens; a sample cuts the conversations that no session names
+	// An excerpt loses cache hits because sampling cuts apart conversations that have no session ID. The limit is a
+	// fraction of the prompt tokens.
+	const maxHitRateLoss = 0.1
 	best := sel.baseSearch.Leader()
 	if best == nil {
 		return !proposed.Passed, nil
@@ -107,8 +110,9 @@ func (sel *Selection) agreesWithExcerpt(ctx context.Context, excerpt *Search, pr
 	return onExcerpt.Reached() && !losesHits && (faresAlike || isOnlyStricter), nil
 }
 
-// excerptTolerance returns the fraction of the calls by which an excerpt may err: half of the misses that the target
-// allows. A batch job allows none, and a part of it ends relatively later.
+// excerptTolerance returns by how much the attainment on an excerpt may differ: half of the misses that the target
+// allows. A batch job gets a fixed tolerance, because it allows no misses, and its excerpt ends later relative to the
+// deadline.
 func (sel *Selection) excerptTolerance(o *Outcome) float64 {
 	const batchJobTolerance = 0.05
 	if o.Load.IsJob() {

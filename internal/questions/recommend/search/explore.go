@@ -14,8 +14,8 @@ import (
 // answer can say how much more a split costs.
 const splitAllowance = 1.5
 
-// Explore finds the cheapest fleet of each kind on each GPU type, and searches the types concurrently. A split
-// must cost less than the single pool. gpus is a guess of their size, or 0. It returns the most GPUs up to which each
+// Explore finds the cheapest fleet of each kind on each GPU type, and searches the types concurrently. A split must
+// cost less than the single pool. gpus is a guess of the fleets' size, or 0. It returns the GPU count up to which each
 // cell was searched.
 func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, error) {
 	cheaper := func(limit Limit, single *Outcome, _ []*space.Shape) Limit { return limit.Below(single) }
@@ -35,11 +35,10 @@ func (s *Search) exploreWithLimit(
 	}
 
 	shapesByGPU := space.GroupBy(shapes, func(shape *space.Shape) string { return shape.GPU })
-	limits, err := MapParallel(ctx, s.scope.Lab, shapesByGPU, func(
-		ctx context.Context, shapes []*space.Shape,
-	) (Limit, error) {
-		return s.exploreGPU(ctx, shapes, gpus, limitSplits, prefetch)
-	})
+	limits, err := MapParallel(ctx, s.scope.Lab, shapesByGPU,
+		func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
+			return s.exploreGPU(ctx, shapes, gpus, limitSplits, prefetch)
+		})
 
 	searchedGPUs := map[space.Cell]int{}
 	for i, shapes := range shapesByGPU {
@@ -77,15 +76,15 @@ func (s *Search) exploreGPU(
 	shapesByBorder := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(shape *space.Shape) string {
 		return shape.Labels()[space.PoolsAxis]
 	})
-	_, err = MapParallel(ctx, s.scope.Lab, shapesByBorder, func(
-		ctx context.Context, borderShapes []*space.Shape,
-	) (*Outcome, error) {
-		return s.findCheapest(ctx, borderShapes, limit, gpus)
-	})
+	_, err = MapParallel(ctx, s.scope.Lab, shapesByBorder,
+		func(ctx context.Context, borderShapes []*space.Shape) (*Outcome, error) {
+			return s.findCheapest(ctx, borderShapes, limit, gpus)
+		})
 	return splits, err
 }
 
-// forSplits is the [splitLimit] of [splitAllowance]. It allows at least the smallest pair.
+// forSplits is the [splitLimit] that allows [splitAllowance] times the cost of the single pool, and at least the
+// smallest pair.
 func (l Limit) forSplits(single *Outcome, pairs []*space.Shape) Limit {
 	const rounding = 1e-9
 	if single == nil || pairs == nil {
@@ -97,10 +96,7 @@ func (l Limit) forSplits(single *Outcome, pairs []*space.Shape) Limit {
 		return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost())
 	}
 	smallestPair := space.Smallest(slices.MinFunc(pairs, bySmallestCost))
-	l.maxCost = max(
-		math.Ceil(splitAllowance*gpus)*single.Cost()/gpus+rounding,
-		smallestPair.Cost(),
-	)
+	l.maxCost = max(math.Ceil(splitAllowance*gpus)*single.Cost()/gpus+rounding, smallestPair.Cost())
 	return l
 }
 
@@ -113,8 +109,7 @@ func (s *Search) findAcrossCells(
 	if similar != nil {
 		gpus = similar.NumGPUs()
 		slices.SortStableFunc(cells, func(a, b []*space.Shape) int {
-			return space.OneIf(a[0].Cell != similar.Cell) -
-				space.OneIf(b[0].Cell != similar.Cell)
+			return space.OneIf(a[0].Cell != similar.Cell) - space.OneIf(b[0].Cell != similar.Cell)
 		})
 	}
 
@@ -136,10 +131,10 @@ func (s *Search) findAcrossCells(
 	return best, nil
 }
 
-// Prove tries every candidate that is cheaper than the leader, cheapest first, and those of equal cost that could
-// take its place. If one passes, it is the new leader. So the leader is then the cheapest on the given traffic,
-// without any assumption. If more than maxTrials candidates are left, it tries none and reports false. A miss in a
-// screening run never counts as a trial here.
+// Prove tries the candidates that are cheaper than the leader, cheapest first, and those of equal cost that could
+// replace it. The first that passes becomes the leader. The leader is then the cheapest fleet on the given traffic,
+// without any assumption. If more than maxTrials candidates are untried, Prove tries none and returns false. A
+// candidate that has missed only in a screening run counts as untried.
 func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err error) {
 	best := s.Leader()
 	var untried []space.Candidate
@@ -156,13 +151,9 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 	}
 
 	// Candidates of equal cost run together, and the first cost at which one passes ends the proof.
-	slices.SortStableFunc(untried, func(a, b space.Candidate) int {
-		return cmp.Compare(a.Cost(), b.Cost())
-	})
+	slices.SortStableFunc(untried, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
 	for len(untried) > 0 {
-		n := sort.Search(len(untried), func(i int) bool {
-			return untried[i].Cost() > untried[0].Cost()
-		})
+		n := sort.Search(len(untried), func(i int) bool { return untried[i].Cost() > untried[0].Cost() })
 		outcomes, err := MapParallel(ctx, s.scope.Lab, untried[:n], s.Try)
 		if err != nil {
 			return false, err
@@ -175,8 +166,9 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 	return true, nil
 }
 
-// proofLimit returns the limit of the candidates of a shape that the proof tries. It includes the cost of the best
-// fleet, which may be nil, only for single pools and for the user's own axes.
+// proofLimit returns the limit for the candidates of a shape that the proof tries. They must cost less than best, which
+// may be nil. An equal cost is allowed for a single pool, and if the axes come from the user or from a deployment's
+// files.
 func (s *Search) proofLimit(best *Outcome, shape *space.Shape) Limit {
 	if best != nil && (shape.Kind == space.OnePool || !s.scope.SearchesDefaults()) {
 		return Limit{s.scope.MaxGPUs, best.Cost()}

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// describeFeatures lists what a fleet relies on although a plain server lacks it. It leaves out what the search has
-// set, because the answer names those settings by themselves.
+// describeFeatures lists the features that a fleet uses and a default server lacks. It leaves out the settings that the
+// search chose, because the answer lists those separately.
 func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 	add := func(has bool, key, text string) {
 		searched := slices.ContainsFunc(settings, func(m study.Member) bool { return strings.Contains(m.Key, key) })
@@ -27,11 +27,7 @@ func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 		if s := e.Speculative; s != nil {
 			add(true, tunable.Drafts+".method", plan.Pools[i].DescribeDrafts()+describeAcceptance(s))
 		}
-		add(
-			plan.Pools[i].Latency.Weights != "",
-			tunable.Weights,
-			"weights in "+plan.Pools[i].Latency.Weights,
-		)
+		add(plan.Pools[i].Latency.Weights != "", tunable.Weights, "weights in "+plan.Pools[i].Latency.Weights)
 		add(plan.Pools[i].Latency.KVCache == "fp8", tunable.KVCache, "an FP8 KV cache")
 		experts := plan.Pools[i].DescribeRouting()
 		add(experts != "", "latency.routing", experts)
@@ -46,7 +42,8 @@ func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 	return list
 }
 
-// describeAcceptance formats the rate at which drafts are accepted, or returns "" unless all have the same.
+// describeAcceptance formats the acceptance rate of the draft tokens, or returns "" unless all positions have the same
+// rate.
 func describeAcceptance(s *engine.Speculative) string {
 	if rates := slices.Compact(slices.Clone(s.Acceptance.Rates)); len(rates) == 1 {
 		return fmt.Sprintf(" accepted at %.3g", rates[0])

@@ -44,8 +44,9 @@ func (f *finalPhase) exploreDearerSplits(ctx context.Context) error {
 	return err
 }
 
-// skipLosers records the axes whose dearer values are not sized, and the levers that are not priced. The side rows
-// then get rough sizes, unless the copies show that the given traffic is too short to size a fleet.
+// skipLosers marks the answer as brief. It records the axes whose more expensive values are not sized, and the levers
+// whose savings are not computed. The fleets beside the winner then get rough sizes, unless the copies show that the
+// given traffic is too short to size a fleet.
 func (f *finalPhase) skipLosers(context.Context) error {
 	f.isBrief = true
 	s := &f.answer.Search
@@ -98,7 +99,8 @@ func (f *finalPhase) findClosest(ctx context.Context) error {
 	return nil
 }
 
-// sizeAllAlternatives compares the values of every axis, and a measured fleet with a best one that is not.
+// sizeAllAlternatives sizes a fleet for the other values of every axis. If the best fleet's shape is unmeasured, it
+// also sizes a measured one.
 func (f *finalPhase) sizeAllAlternatives(ctx context.Context) (err error) {
 	f.comparedAxes = f.space.Axes().Names()
 	f.best, err = f.sizeAlternatives(ctx, func(s *alternativeSearch) []rivalGroup {

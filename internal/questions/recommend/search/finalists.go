@@ -10,15 +10,15 @@ import (
 
 // finalist is a shape that has passed on the given traffic, at the cheapest size that has not failed on copies.
 type finalist struct {
-	*Outcome        // on the given traffic
+	*Outcome        // on the given traffic; nil once no size holds
 	numStagesPassed int
 	// isUndersized reports that the finalist has failed the next stage, and has not been sized again.
 	isUndersized bool
-	// preference is higher if headroom has put it before others of its cost.
+	// preference breaks ties in cost: the higher value wins. See [Selection.preferFinalist].
 	preference int
 }
 
-// addFinalist makes a finalist of a fleet that has passed so many stages, unless it was one before.
+// addFinalist ignores a fleet that has been added before.
 func (sel *Selection) addFinalist(o *Outcome, numStagesPassed int) {
 	if !sel.seenFinalists[o.Key()] {
 		sel.seenFinalists[o.Key()] = true
@@ -40,7 +40,7 @@ func (f *finalist) minCost() float64 {
 	return cost
 }
 
-// mostPromising returns the finalist with a property that may still cost least, or nil.
+// mostPromising returns the matching finalist that may still cost least, or nil.
 func mostPromising(finalists []*finalist, matches func(*Outcome) bool) (best *finalist) {
 	for _, f := range finalists {
 		if f.Outcome == nil || !matches(f.Outcome) {
@@ -61,7 +61,7 @@ func morePromisingFirst(a, b *finalist) int {
 	)
 }
 
-// cheapestWith returns the best fleet with a property, as far as the fleets have been tested. It may be nil.
+// cheapestWith returns the best matching finalist that is not known to be undersized, or nil. It runs no trial.
 func (sel *Selection) cheapestWith(matches func(*Outcome) bool) *Outcome {
 	standing := slices.DeleteFunc(slices.Clone(sel.finalists), func(f *finalist) bool { return f.isUndersized })
 	if f := mostPromising(standing, matches); f != nil {
@@ -70,7 +70,7 @@ func (sel *Selection) cheapestWith(matches func(*Outcome) bool) *Outcome {
 	return nil
 }
 
-// confirmationGoal asks for the cheapest fleet with a property that passes so many stages.
+// confirmationGoal asks for the cheapest matching fleet that passes numStages stages.
 type confirmationGoal struct {
 	matches   func(*Outcome) bool
 	numStages int
@@ -103,7 +103,8 @@ func (sel *Selection) settleFinalists(ctx context.Context, goals ...confirmation
 }
 
 // settleWinner is [Selection.settleFinalists] for the fleet that wins. The search has tried the other shapes only below
-// the leader's cost. So when the first fleet of a cost fails, its neighbours are tried at that cost before it grows.
+// the leader's cost. So the first time that a fleet fails at some cost, its neighbours of equal cost are tried before
+// the fleet gets more instances.
 func (sel *Selection) settleWinner(ctx context.Context) error {
 	for {
 		f := mostPromising(sel.finalists, canWin)

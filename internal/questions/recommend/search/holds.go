@@ -30,8 +30,9 @@ func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []key
 // failsWhenRepeated is the reason of a fleet that passes only on the given traffic.
 const failsWhenRepeated = "the fleet misses the SLO under sustained traffic"
 
-// Judged describes a complete run of a fleet that is no candidate. So that an answer has one verdict on each fleet, it
-// must also pass the stages that have refuted a candidate, and all stages if its own run has lacked the load.
+// Judged describes a complete run of a fleet from outside the search, such as today's deployment, and decides whether
+// it meets the SLO. To get the same verdict as an equal candidate, the fleet must also pass the stages up to the last
+// one that refuted a candidate. If its run did not reach the load, further stages run until one decides.
 func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, error) {
 	trialBuilder := sel.scope.Lab
 	fleet := FleetOf(sel.scope, o)

@@ -16,7 +16,7 @@ type Limit struct {
 	maxCost float64
 }
 
-// UpTo returns the limit of so many GPUs at any cost.
+// UpTo returns a limit on the number of GPUs, with no limit on the cost.
 func UpTo(gpus int) Limit { return Limit{gpus, math.Inf(1)} }
 
 // Below narrows the limit to candidates that cost less than an outcome, which may be nil.
@@ -29,7 +29,7 @@ func (l Limit) Below(o *Outcome) Limit {
 
 // minus returns what a candidate leaves of the limit.
 func (l Limit) minus(c space.Candidate) Limit {
-	const rounding = 1e-10 // below that of costs
+	const rounding = 1e-10 // smaller than the precision to which costs are rounded
 	gpus, cost := c.Size()
 	return Limit{l.maxGPUs - gpus, l.maxCost - cost + rounding}
 }
@@ -41,12 +41,10 @@ func (l Limit) allows(c space.Candidate) bool {
 
 // maxInstances returns the most instances that one pool of a candidate can have; 0 if not even one is allowed.
 func (l Limit) maxInstances(c space.Candidate, pool int) int {
-	return sort.Search(max(0, l.maxGPUs), func(n int) bool {
-		return !l.allows(c.With(pool, n+1))
-	})
+	return sort.Search(max(0, l.maxGPUs), func(n int) bool { return !l.allows(c.With(pool, n+1)) })
 }
 
-// All yields every candidate of a shape.
+// All yields every candidate of a shape within the limit.
 func (l Limit) All(shape *space.Shape) iter.Seq[space.Candidate] {
 	var walk func(c space.Candidate, pool int, yield func(space.Candidate) bool) bool
 	walk = func(c space.Candidate, pool int, yield func(space.Candidate) bool) bool {
@@ -63,9 +61,9 @@ func (l Limit) All(shape *space.Shape) iter.Seq[space.Candidate] {
 	return func(yield func(space.Candidate) bool) { walk(space.Smallest(shape), 0, yield) }
 }
 
-// Largest returns the candidates of a shape that use up the limit. A single pool has one. Several pools divide the
-// GPUs as those of like do. If like is nil or has other pools, there are up to three divisions: equal shares, and
-// a larger and a smaller share for the last pool.
+// Largest returns the candidates of a shape that use up the limit. A single pool has at most one. Several pools divide
+// the GPUs in the same proportions as reference. If reference is nil or has a different number of pools, there are up
+// to three divisions: an equal one, and a larger and a smaller part for the last pool.
 func (l Limit) Largest(shape *space.Shape, reference *Outcome) (list []space.Candidate) {
 	last := len(shape.Pools()) - 1
 	for _, weight := range []float64{1, 0.5, 1.5} {
@@ -76,8 +74,7 @@ func (l Limit) Largest(shape *space.Shape, reference *Outcome) (list []space.Can
 				fraction = float64(reference.PoolGPUs(pool)) / float64(reference.NumGPUs())
 			}
 			instanceBound := l.maxInstances(space.Smallest(shape), pool) + 1
-			c = c.With(pool, max(1,
-				min(l.maxInstances(c, pool), int(fraction*float64(instanceBound)))))
+			c = c.With(pool, max(1, min(l.maxInstances(c, pool), int(fraction*float64(instanceBound)))))
 		}
 
 		// The last pool takes what the others leave of the limit.
@@ -90,7 +87,7 @@ func (l Limit) Largest(shape *space.Shape, reference *Outcome) (list []space.Can
 	return list
 }
 
-// affordableGPUs returns the most GPUs that the limit leaves to any of some shapes.
+// affordableGPUs returns how many GPUs the limit allows at the lowest GPU price among the shapes.
 func (l Limit) affordableGPUs(shapes []*space.Shape) int {
 	minGPUPrice := math.Inf(1)
 	for _, shape := range shapes {

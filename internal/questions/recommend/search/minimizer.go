@@ -12,8 +12,8 @@ const (
 	// maxRoundWidth is the most shapes that run concurrently against the same bound. It must not depend on the
 	// number of cores, or else the answer would.
 	maxRoundWidth = 16
-	// About so many initial shapes are tried before the GPUs double. Few suffice, because a size that is too
-	// large costs only a few more trials.
+	// shapesPerSize is the maximum number of initial shapes that are tried before the GPU count doubles. Few suffice,
+	// because a size that is too large costs only a few more trials.
 	shapesPerSize = 6
 )
 
@@ -82,7 +82,8 @@ func (m *costMinimizer) maxFailedInstances(shape *space.Shape) int {
 	return 0
 }
 
-// shapesForTurn returns a few of some shapes, evenly spread over the list. The next turn gets others.
+// shapesForTurn returns up to [shapesPerSize] shapes, evenly spread over the list. Successive turns rotate through the
+// rest.
 func shapesForTurn(initial []*space.Shape, turn int) (subset []*space.Shape) {
 	stride := (len(initial) + shapesPerSize - 1) / shapesPerSize
 	for i, shape := range initial {
@@ -93,12 +94,11 @@ func shapesForTurn(initial []*space.Shape, turn int) (subset []*space.Shape) {
 	return subset
 }
 
-// defaultsFirst sorts shapes so that those with the engine's defaults, which win a tie, reach a cost before others.
+// defaultsFirst sorts the shapes with the engine's defaults to the front, in place. They should win ties, and later
+// shapes are tried only below the best cost.
 func (m *costMinimizer) defaultsFirst(shapes []*space.Shape) []*space.Shape {
 	if m.search.usesShortcut(defaultsLead) {
-		slices.SortStableFunc(shapes, func(a, b *space.Shape) int {
-			return a.Tuned() - b.Tuned()
-		})
+		slices.SortStableFunc(shapes, func(a, b *space.Shape) int { return a.Tuned() - b.Tuned() })
 	}
 	return shapes
 }
@@ -134,7 +134,8 @@ func (m *costMinimizer) tryBelowBest(ctx context.Context, shapes []*space.Shape,
 	return nil
 }
 
-// likelyAfter returns the candidates that follow a round: those of the next shapes, and smaller sizes of any that pass.
+// likelyAfter returns the candidates to prefetch during a round: those of the next shapes, and the round's own with one
+// instance fewer, in case they pass.
 func (m *costMinimizer) likelyAfter(
 	round []space.Candidate, next []*space.Shape, limit Limit,
 ) (list []space.Candidate) {

@@ -19,14 +19,13 @@ import (
 type Outcome struct {
 	space.Candidate
 	*study.Trial
-	Base          *config.Base // without the changes of the traffic
-	Point         *sweep.Point // nil unless it ran to its end
+	Base          *config.Base // without the changes that the search makes to the traffic
+	Point         *sweep.Point // nil unless the trial ran to its end
 	Passed        bool
-	scaleFraction float64 // the fraction of the instances and the traffic with which it ran
+	scaleFraction float64 // the fraction of the instances and the traffic that was simulated
 	onExcerpt     bool
 }
 
-// shapeOf returns the shape of an outcome, or nil for none.
 func shapeOf(o *Outcome) *space.Shape {
 	if o == nil {
 		return nil
@@ -47,8 +46,8 @@ func (o *Outcome) billedMs() float64 {
 	return 3600e3 * o.Figure(summarykey.ScalingGPUHours) / float64(o.NumGPUs())
 }
 
-// bottleneckPool returns the pool of a pair that is likeliest to have made it fail: the one that was full at full load,
-// or else the one whose bound most calls have missed.
+// bottleneckPool returns the pool that most likely made a pair fail. This is the pool that was saturated in the run at
+// full load, if any. Otherwise it is the decode pool if most misses were on TPOT, and the prefill pool if not.
 func (o *Outcome) bottleneckPool() int {
 	if o.FullPool == metrics.DecodePool.String() || (o.FullPool == "" && o.MostlyTPOT) {
 		return space.Decode
@@ -56,7 +55,7 @@ func (o *Outcome) bottleneckPool() int {
 	return space.Prefill
 }
 
-// costsMore reports whether an outcome costs more than another. nil costs more than any.
+// costsMore reports whether a costs more than b. A nil outcome counts as infinitely expensive.
 func costsMore(a, b *Outcome) bool {
 	return b != nil && (a == nil || a.Cost() > b.Cost())
 }
@@ -125,7 +124,7 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 	isScreened := 0 < outcome.scaleFraction && outcome.scaleFraction < 1
 	fleet.Estimated = isScreened || outcome.onExcerpt
 	if fleet.Estimated {
-		fleet.Job = nil // only a part of it ran
+		fleet.Job = nil // only a part of the job ran
 	}
 
 	// A screening run had only some of the instances, so the size and the price come from the full configuration.

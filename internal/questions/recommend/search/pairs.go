@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// The walk from the minima runs so many pairs at each of so many costs.
+	// [pairSearch.walk] runs up to pairsPerCost pairs at each of up to costsToWalk total costs.
 	pairsPerCost = 4
 	costsToWalk  = 6
 )
 
-// pairSearch finds the cheapest of some pairs whose parts can be combined freely. Trying each pair at each size
-// would take too long, so it first sizes each pool alone, beside a stand-in for the other. That gives the minima,
-// from whose sum it walks upwards with real pairs.
+// pairSearch finds the cheapest of some pairs whose parts can be combined freely. Trying each pair at each size would
+// take too long, so it first sizes each pool alone, beside a stand-in for the other. These two sizes are the minima. It
+// then tries real pairs at rising costs, starting from the sum of the minima.
 type pairSearch struct {
 	search         *Search
 	limit          Limit
@@ -40,9 +40,7 @@ func (s *Search) findCheapestPair(
 ) (best *Outcome, err error) {
 	for _, group := range space.CombinableGroups(pairs) {
 		p := &pairSearch{search: s, limit: limit.Below(best), prefetch: prefetch}
-		p.pairs = lists.Filter(group, func(shape *space.Shape) bool {
-			return p.limit.allows(space.Smallest(shape))
-		})
+		p.pairs = lists.Filter(group, func(shape *space.Shape) bool { return p.limit.allows(space.Smallest(shape)) })
 		if best != nil {
 			gpus = best.PoolSizes()
 		}
@@ -66,8 +64,7 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 
 	// The prefill pool gets what the decode pool leaves of the limit. With fixed tasks it gets the whole limit, because
 	// the stand-in has raised the load, so the decode pool may still shrink.
-	p.isolatedShapes[space.Prefill] = p.search.scope.Isolate(
-		p.pairs, space.Prefill, &p.minima[space.Decode].Candidate)
+	p.isolatedShapes[space.Prefill] = p.search.scope.Isolate(p.pairs, space.Prefill, &p.minima[space.Decode].Candidate)
 	prefillLimit := p.limit
 	if !p.search.scope.Traffic.FixedTasks {
 		prefillLimit = prefillLimit.minus(p.minima[space.Decode].Candidate)
@@ -82,12 +79,13 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 	return p.walk(ctx)
 }
 
-// isolatedPoolSearch returns the search in which a pool runs alone. Its size there is only a guess of that in a pair.
+// isolatedPoolSearch returns the search that sizes a pool beside a stand-in. That size only estimates what the pool
+// needs in a real pair.
 func (s *Search) isolatedPoolSearch() *Search { return cmp.Or(s.poolSearch, s.screeningSearch, s) }
 
-// walk goes upwards in cost from the sum of the two minima. At each cost it runs the pairs whose parts missed
-// least when they ran alone, and it shrinks the best one that passes. If none passes at the first few costs, the
-// last pair grows until it does.
+// walk goes upwards in cost from the sum of the two minima. At each cost it runs the pairs whose parts missed least
+// when they ran alone, and it shrinks the best one that passes. If none passes at the first few costs, the likeliest
+// pair of the last cost is enlarged, within the limit.
 func (p *pairSearch) walk(ctx context.Context) (*Outcome, error) {
 	var lastTried []space.Candidate
 	for _, divisions := range p.costLevels() {
@@ -157,9 +155,7 @@ func (p *pairSearch) costLevels() [][]poolCosts {
 		}
 	}
 
-	slices.SortStableFunc(divisions, func(a, b poolCosts) int {
-		return cmp.Compare(a.total(), b.total())
-	})
+	slices.SortStableFunc(divisions, func(a, b poolCosts) int { return cmp.Compare(a.total(), b.total()) })
 	levels := space.GroupBy(divisions, poolCosts.total)
 	return levels[:min(len(levels), costsToWalk)]
 }
@@ -205,7 +201,8 @@ func (p *pairSearch) likeliestPairs(ctx context.Context, divisions []poolCosts) 
 	return list, nil
 }
 
-// passingAt runs the parts of a pool that can have a cost exactly, and returns the two that miss least.
+// passingAt tries those isolated shapes of a pool that have a size of exactly the given cost. It returns the best two
+// that pass, or fewer.
 func (p *pairSearch) passingAt(ctx context.Context, pool int, cost float64) ([]*Outcome, error) {
 	var candidates []space.Candidate
 	hasUsualRouter := space.HasUsualRouter(p.isolatedShapes[pool])

@@ -7,10 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// cheapestHolding is [Selection.confirmCheapest]. If the copies need a dearer fleet than the given traffic, it also
-// searches on them below that cost, in the cells that may still have a cheaper fleet. These are the splits that were
-// tried only below the first winner. After a rise of over a tenth, the shapes were compared at the wrong size, so each
-// cell that has passed below that cost is searched once more. A smaller rise bounds what that could save.
+// cheapestHolding is [Selection.confirmCheapest] with a second search. If the copies need a more expensive fleet than
+// the given traffic did, it searches on the copies below the new cost. This covers the splits, which were tried only
+// below the first winner's cost. If the cost rose by over 10 %, the shapes were compared at the wrong size, so each
+// cell with a cheaper passing fleet is also searched once more. After a smaller rise, searching those cells could save
+// 10 % at most.
 func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	const muchDearerFactor = 1.1
 	best, err := sel.confirmCheapest(ctx)
@@ -28,9 +29,7 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	}
 
 	limit := UpTo(sel.scope.MaxGPUs).Below(best)
-	cells := space.GroupBy(sel.space.Likely(), func(shape *space.Shape) space.Cell {
-		return shape.Cell
-	})
+	cells := space.GroupBy(sel.space.Likely(), func(shape *space.Shape) space.Cell { return shape.Cell })
 	var shapesToSearch []*space.Shape
 	for _, cellShapes := range cells {
 		hasPassed := costsMore(best, sel.baseSearch.outcomes.bestPassing(inCell(cellShapes[0].Cell)))

@@ -32,7 +32,8 @@ func (sel *Selection) isShown(axis string) bool {
 	return (axis == tunable.Router && slices.Contains(sel.comparedAxes, axis)) || sel.scope.IsOwnAxis(axis)
 }
 
-// valueFilter returns a test for the fleets that have a value. Advisory ones count only if no other shape has it.
+// valueFilter returns a test for the fleets that have an axis value. Advisory fleets match only if all shapes with that
+// value are advisory.
 func (s *Search) valueFilter(v axisValue) func(*Outcome) bool {
 	shapes := s.space.ShapesWith(v.axis, v.label)
 	advisory := shapes != nil && shapes[0].IsAdvisory()
@@ -106,7 +107,8 @@ func (sel *Selection) Comparisons() []study.Comparison {
 	return list
 }
 
-// MostAttaining runs candidates to their end, and returns the one with the highest attainment.
+// MostAttaining runs candidates to their end, and returns the one with the highest attainment, or nil for an empty
+// list. A candidate that passes ranks above any that fails.
 func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Outcome, error) {
 	outcomes, err := MapParallel(ctx, s.scope.Lab, list, s.RunWhole)
 	if err != nil || len(list) == 0 {
@@ -122,9 +124,9 @@ func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Ou
 	}), nil
 }
 
-// closestFleet returns the initial shape that does best at its largest size, or nil. It is called if no fleet has
-// passed. Sizing pools alone may have overlooked a pair that passes here, which is then made as small as it can
-// be.
+// closestFleet runs each initial shape at its largest size, and returns the best outcome, or nil. It is called if no
+// fleet has passed. A pair may still pass here, because sizing its pools alone can overlook it. Such a pair is shrunk
+// as far as possible.
 func (s *Search) closestFleet(ctx context.Context) (*Outcome, error) {
 	var list []space.Candidate
 	for _, shape := range s.space.InitialShapes() {
@@ -138,5 +140,6 @@ func (s *Search) closestFleet(ctx context.Context) (*Outcome, error) {
 	return s.newSizer(UpTo(s.scope.MaxGPUs)).shrinkFleet(ctx, o)
 }
 
-// CheapestMeasured returns the cheapest fleet found that is like servers that have been measured, or nil.
+// CheapestMeasured returns the cheapest fleet found that can win and for which [space.Shape.IsMeasured] is true, or
+// nil.
 func (sel *Selection) CheapestMeasured() *Outcome { return sel.cheapestWith(isMeasured) }

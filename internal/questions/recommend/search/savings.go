@@ -24,20 +24,19 @@ func (sel *Selection) Savings(ctx context.Context, best *Outcome, heldValues spa
 	}
 
 	leverSets := sel.scope.OpenLevers()
-	outcomes, err := MapParallel(ctx, sel.scope.Lab, leverSets, func(
-		ctx context.Context, added []string,
-	) (*Outcome, error) {
-		if limit.affordableGPUs(sel.space.Shapes()) == 0 {
-			return nil, nil
-		}
-		sp, err := sel.space.WithLevers(ctx, currentLevers, added, heldValues, func(cell space.Cell) bool {
-			return sel.mayLead(cell, best)
+	outcomes, err := MapParallel(ctx, sel.scope.Lab, leverSets,
+		func(ctx context.Context, added []string) (*Outcome, error) {
+			if limit.affordableGPUs(sel.space.Shapes()) == 0 {
+				return nil, nil
+			}
+			sp, err := sel.space.WithLevers(ctx, currentLevers, added, heldValues, func(cell space.Cell) bool {
+				return sel.mayLead(cell, best)
+			})
+			if err != nil {
+				return nil, err
+			}
+			return sel.sizeWithLevers(ctx, sp, limit, best)
 		})
-		if err != nil {
-			return nil, err
-		}
-		return sel.sizeWithLevers(ctx, sp, limit, best)
-	})
 
 	savings := []study.Saving{}
 	for i, o := range outcomes {
@@ -46,25 +45,21 @@ func (sel *Selection) Savings(ctx context.Context, best *Outcome, heldValues spa
 		}
 	}
 
-	cost := func(s study.Saving) float64 {
-		return *cmp.Or(s.Fleet.USDPerHour, &s.Fleet.GPUs)
-	}
-	slices.SortStableFunc(savings, func(a, b study.Saving) int {
-		return cmp.Compare(cost(a), cost(b))
-	})
+	cost := func(s study.Saving) float64 { return *cmp.Or(s.Fleet.USDPerHour, &s.Fleet.GPUs) }
+	slices.SortStableFunc(savings, func(a, b study.Saving) int { return cmp.Compare(cost(a), cost(b)) })
 	return savings, err
 }
 
-// mayLead reports whether a lever may well make the fleets of a cell cheaper than the best, which may be
-// nil. That is so unless they are known to cost three times as much.
+// mayLead reports whether a lever could plausibly make a cell's fleets cheaper than best, which may be nil. It is false
+// only if the cell's cheapest fleet is known to cost at least three times as much.
 func (sel *Selection) mayLead(cell space.Cell, best *Outcome) bool {
 	const maxCostFactor = 3
 	cellBest := sel.cheapestWith(inCell(cell))
 	return best == nil || cellBest == nil || cellBest.Cost() < maxCostFactor*best.Cost()
 }
 
-// sizeWithLevers returns the cheapest fleet of a space that also passes the stages of the rivals, or nil. like is a
-// similar fleet, or nil.
+// sizeWithLevers returns the cheapest fleet of a space that also passes on [TrafficSources.Rivals], or nil. The search
+// starts from a similar fleet, which may be nil.
 func (sel *Selection) sizeWithLevers(
 	ctx context.Context, sp *space.Space, limit Limit, similar *Outcome,
 ) (*Outcome, error) {
@@ -79,8 +74,7 @@ func (sel *Selection) sizeWithLevers(
 	o, err := onCopies.Resize(ctx, first.Shape, first.Candidate, limit)
 	if err == nil && costsMore(o, first) { // other shapes may do better at the size that the copies need
 		var other *Outcome
-		other, err = onCopies.findAcrossCells(
-			ctx, sp.Shapes(), limit.Below(o), cmp.Or(o, similar, first))
+		other, err = onCopies.findAcrossCells(ctx, sp.Shapes(), limit.Below(o), cmp.Or(o, similar, first))
 		o = betterPassing(o, other)
 	}
 

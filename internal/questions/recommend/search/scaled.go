@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// Scaled runs a configuration under a multiple of its rate if it has one, and otherwise of its conversations. That is
-// the traffic on which a search for the highest load would run.
+// Scaled runs a configuration with its load multiplied by factor. It multiplies --rate if that is set, and otherwise
+// --scale, which gives the same traffic as a search for the highest load.
 func (s *Search) Scaled(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
 	if b.Written().Arrival.Rate != nil {
 		return s.runScaled(ctx, sweep.Rate, b, factor)
@@ -19,14 +19,15 @@ func (s *Search) Scaled(ctx context.Context, b *config.Base, factor float64) (*s
 	return s.runScaled(ctx, sweep.Scale, b, factor)
 }
 
-// runScaled runs a configuration under a multiple of the load on an axis. Unless that is the rate, a limit on calls
-// grows too, so that the run covers the same part of the trace.
+// runScaled is [Search.Scaled] for a given load axis. Unless the axis is the rate, a limit on calls is scaled too, so
+// that the run covers the same part of the trace.
 func (s *Search) runScaled(ctx context.Context, axis string, b *config.Base, factor float64) (*study.Trial, error) {
 	if axis == sweep.Rate {
 		return s.runScaledRate(ctx, b, factor)
 	}
 
-	// Clients come in whole numbers, so each step of one client's headroom is the same run with two.
+	// Clients come in whole numbers. Rounding up lets all headroom steps above one client share the run with two
+	// clients.
 	if s.scope.HasOneClient() {
 		factor = math.Ceil(factor)
 	}
@@ -38,7 +39,6 @@ func (s *Search) runScaled(ctx context.Context, axis string, b *config.Base, fac
 	return t, err
 }
 
-// runScaledRate runs a configuration at a multiple of its rate.
 func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
 	b, err := b.With(space.AssignProduct(sweep.Rate, *b.Written().Arrival.Rate, factor))
 	if err != nil {
@@ -50,8 +50,7 @@ func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float
 		copies = copies.Scaled(factor)
 	}
 	t, point, err := s.runOnCopies(ctx, b, copies)
-	if err != nil || copies.Copies > 0 || t.Reached() ||
-		!t.Meets(&s.scope.Lab.Target) {
+	if err != nil || copies.Copies > 0 || t.Reached() || !t.Meets(&s.scope.Lab.Target) {
 		return t, err
 	}
 
@@ -62,7 +61,7 @@ func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float
 	return t, err
 }
 
-// runOnCopies runs a trial that is no row of the results. Only a run of a sensitivity case may be aborted.
+// runOnCopies runs a trial without recording it among the outcomes. Only a run of a sensitivity case may be aborted.
 func (s *Search) runOnCopies(
 	ctx context.Context, b *config.Base, copies sweep.Repetition,
 ) (*study.Trial, *sweep.Point, error) {

@@ -10,27 +10,26 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// A screening run stands for a large pool: a few of its instances serve their share of the traffic. For example,
-// 60 instances of 2 GPUs run as 3 instances at --scale 0.05. Such runs only say which candidates are worth
-// a run on the whole traffic.
+// A screening run is a scaled-down simulation of a large pool: a fraction of the instances serves the same fraction of
+// the traffic. For example, 60 instances of 2 GPUs run as 3 instances at --scale 0.05. Such runs only say which
+// candidates are worth a run on the whole traffic.
 
 const (
-	// A screening run has at least so many instances and GPUs, and keeps so many calls and tasks of a log, or so many
-	// users.
+	// The minimum size of a screening run. The limits on calls and tasks apply to a log that is run without --users.
 	minScreeningInstances = 3
 	minScreeningGPUs      = 4
 	minScreeningCalls     = 2000
 	minScreeningTasks     = 100
 	minScreeningUsers     = 75
 	// screeningCostSlack is the factor by which a screened pool may exceed its limit on cost. A few instances smooth
-	// out bursts less well than many, so they need more than their share.
+	// out bursts less well than many, so screening overestimates the size.
 	screeningCostSlack = 1.1
 	// numRunnersUp is the number of shapes beside the best that go on to the whole traffic.
 	numRunnersUp = 2
 )
 
-// withScreening lets a search compare shapes in screening runs. There are none under --concurrency or for few
-// users, because still fewer must be measured for longer, which saves no calls.
+// withScreening lets a search compare shapes in screening runs. It does nothing under --concurrency or for few users,
+// because a run with even fewer users must be measured for longer, which saves no calls.
 func (s *Search) withScreening() *Search {
 	canScaleDown := !s.scope.Traffic.FixedTasks || s.numUsers() > minScreeningUsers
 	if canScaleDown && s.usesShortcut(screeningRuns) {
@@ -39,7 +38,7 @@ func (s *Search) withScreening() *Search {
 	return s
 }
 
-// numUsers returns the users of the load, or 0.
+// numUsers returns --users times --scale, or 0 if the load has no users.
 func (s *Search) numUsers() float64 {
 	a := &s.scope.Base.Written().Arrival
 	return float64(*cmp.Or(a.Users, new(0))) * *cmp.Or(a.Scale, new(1.0))
@@ -62,7 +61,7 @@ func (s *Search) scaledDown(c space.Candidate) (counts []int, fraction float64) 
 		scaledCount = max(scaledCount, int(math.Ceil(minFraction*float64(fullCount))))
 	}
 
-	if 3*scaledCount > 2*fullCount { // the part would save too little work
+	if 3*scaledCount > 2*fullCount { // scaling down would save too little work
 		return c.Counts, 1
 	}
 	return []int{scaledCount}, float64(scaledCount) / float64(fullCount)
@@ -115,7 +114,8 @@ func nearestFirst(a, b *Outcome) int {
 	)
 }
 
-// trialProgress returns how far a trial got, in calls of the whole fleet. o may be nil.
+// trialProgress returns how many calls a trial got through, scaled up to the full fleet for a screening run. o may be
+// nil.
 func trialProgress(o *Outcome) float64 {
 	if o == nil {
 		return 0

@@ -15,7 +15,7 @@ type Effort struct {
 	Thorough, Prove bool
 	MaxTrials       int // the most candidates that the proof may add
 
-	// The benchmark treats its small questions as Large ones, and runs them Without a shortcut.
+	// These are for bench/recommend. Large treats a small question as a large one, and Without switches off a shortcut.
 	Large   bool
 	Without Shortcut
 }
@@ -49,12 +49,15 @@ type Selection struct {
 	finalists     []*finalist
 	seenFinalists map[space.CandidateKey]bool
 	// lastFailedStage is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
-	lastFailedStage   int
-	lastFailedCost    float64  // cost of the last would-be winner that has failed
-	closest           *Outcome // if no fleet passes
-	searchedAgain     bool     // the shapes have been searched on the copies too
-	isTrafficTooShort bool     // the copies need over a tenth more than the given traffic, and over one instance more in each pool
-	nothingHolds      bool     // every finalist has failed on the copies
+	lastFailedStage int
+	lastFailedCost  float64  // cost of the last would-be winner that has failed
+	closest         *Outcome // the nearest miss, if no fleet passes
+	searchedAgain   bool     // the shapes have been searched on the copies too
+
+	// isTrafficTooShort reports that no fleet holds on the copies, or that they raise the leader's cost by over 10 %
+	// and by over one instance in each pool.
+	isTrafficTooShort bool
+	nothingHolds      bool // every finalist has failed on the copies
 }
 
 // NewSelection returns a selection that has run no trial yet.
@@ -151,7 +154,8 @@ func (sel *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome
 	return sel.confirmCheapest(ctx)
 }
 
-// Announce has the selection call notify with each fleet that is cheaper than those before.
+// Announce registers a callback for each sized fleet that is cheaper than the earlier ones. The fleet is not confirmed
+// yet.
 func (sel *Selection) Announce(notify func(*study.Fleet)) {
 	var mu sync.Mutex
 	var best *Outcome
@@ -167,9 +171,7 @@ func (sel *Selection) Announce(notify func(*study.Fleet)) {
 
 // Unrefuted returns the best fleet so far that has failed on no copies, or nil.
 func (sel *Selection) Unrefuted() *Outcome {
-	return sel.baseSearch.outcomes.bestPassing(func(o *Outcome) bool {
-		return canWin(o) && !sel.isRefuted(o)
-	})
+	return sel.baseSearch.outcomes.bestPassing(func(o *Outcome) bool { return canWin(o) && !sel.isRefuted(o) })
 }
 
 // Results lists the candidates that were tried and the shapes that were excluded, in the order of the axes. The

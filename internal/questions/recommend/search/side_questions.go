@@ -13,13 +13,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// A side question asks for the answer with one input changed. It sizes the answer's own shape, and then gives each
-// other shape one trial just below that cost, because more instances do not shorten a forward pass, and a single
-// instance can shrink only by its layout.
+// A side question asks for the answer with one input changed. It sizes the winner's shape, and then gives each other
+// shape one trial just below that cost. Other shapes matter because more instances do not shorten a forward pass, and
+// because a fleet of one instance can shrink only by changing its layout.
 
-// otherShapes returns the single pools on a fleet's GPU type that a side question tries, the most similar first. These
-// have the fleet's router or the likeliest one, and with onlyLayouts its engine settings too. The user's own grid is
-// searched whole.
+// otherShapes returns the single-pool shapes on a fleet's GPU type that a side question tries, the most similar first.
+// These are the initial shapes and the shapes with the fleet's router. With onlyLayouts, they must instead have the
+// held router and engine settings. onlyLayouts is ignored if the user has given the grid.
 func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Shape {
 	var single *space.Shape
 	if fleet.Kind == space.OnePool {
@@ -43,16 +43,16 @@ func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Sha
 	return shapes
 }
 
-// tryOtherShapes returns the cheapest fleet within a limit among the cheapest so far, which may be nil, and the other
-// shapes. sizeShape sizes one shape, starting from its largest candidate. A brief answer that has a fleet tries only
-// other layouts.
+// tryOtherShapes sizes the shapes of [Selection.otherShapes] within a limit. cheapest is the best result so far, or
+// nil, and is returned unless a shape beats it. sizeShape sizes one shape, starting from its largest candidate. Only
+// other layouts are tried if sizes are rough, or if a brief answer has a result already.
 func (sel *Selection) tryOtherShapes(
 	fleet, cheapest *Outcome, limit Limit, sizeShape func(space.Candidate, Limit) (*Outcome, error),
 ) (*Outcome, error) {
 	onlyLayouts := sel.Uses().isRough || (sel.isBrief && cheapest != nil)
 	for _, shape := range sel.otherShapes(fleet, onlyLayouts) {
 		below := limit.Below(cheapest)
-		if cheapest != nil && sel.Uses().isRough { // a smaller gain may be that of the rough sizes
+		if cheapest != nil && sel.Uses().isRough { // a smaller gain may be an error of the rough sizing
 			below = limit.clearlyBelow(cheapest)
 		}
 		for _, largest := range below.Largest(shape, nil) {
@@ -73,7 +73,7 @@ func (l Limit) clearlyBelow(o *Outcome) Limit {
 	return l
 }
 
-// Changes returns the values of a shape, by their axes, that another lacks.
+// Changes returns, by axis, the labels of a shape that the other shape does not have.
 func Changes(shape, other *space.Shape) (changes map[string]string) {
 	changes = map[string]string{}
 	for axis, label := range shape.Labels() {
@@ -85,7 +85,8 @@ func Changes(shape, other *space.Shape) (changes map[string]string) {
 }
 
 // SizeWith returns the cheapest fleet with a change to its servers, or nil. s and limit are as for [Selection.Size].
-// sizeFactor guesses the result as a multiple of the best fleet. Above 1, the change cannot save GPUs.
+// sizeFactor is a guess of the result, as a multiple of the best fleet. A factor above 1 also declares that the change
+// cannot save GPUs.
 func (sel *Selection) SizeWith(
 	ctx context.Context,
 	s *Search,
@@ -107,16 +108,15 @@ func (sel *Selection) SizeWith(
 	}
 
 	o, err := sel.Size(ctx, s, withChange(best.Shape), best.Times(sizeFactor), limit)
-	isImplausible := sizeFactor < 1 && costsMore(o, best) // a part of a fleet may need more than its share
+	isImplausible := sizeFactor < 1 && costsMore(o, best) // screening may overestimate the size
 	if err == nil && isImplausible && s != sel.Uses().Checks {
-		o, err = sel.Size(ctx, sel.Uses().Checks,
-			withChange(best.Shape), best.Candidate, limit)
+		o, err = sel.Size(ctx, sel.Uses().Checks, withChange(best.Shape), best.Candidate, limit)
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	// Such a change needs at least the best fleet, whatever a short trace shows.
+	// A change that cannot save GPUs needs at least the best fleet, whatever a short trace shows.
 	if sizeFactor > 1 && !costsMore(o, best) {
 		return sel.AtLeast(ctx, o, best)
 	}
@@ -131,8 +131,8 @@ func (sel *Selection) SizeWith(
 }
 
 // OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. cheapest is the
-// result of [Selection.SizeWith] for the best fleet. A type that costs as much as that even without the change needs no
-// trial.
+// result of [Selection.SizeWith] for the best fleet. A GPU type is skipped if its fleet is no cheaper than that result
+// even without the change.
 func (sel *Selection) OnAnyGPU(
 	ctx context.Context,
 	best, cheapest *Outcome,
@@ -145,8 +145,7 @@ func (sel *Selection) OnAnyGPU(
 		if cell.GPU == best.GPU || !costsMore(cheapest, rival) {
 			continue
 		}
-		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival,
-			change, sizeFactor, limit.Below(cheapest))
+		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival, change, sizeFactor, limit.Below(cheapest))
 		if err != nil {
 			return nil, err
 		}
@@ -155,9 +154,9 @@ func (sel *Selection) OnAnyGPU(
 	return cheapest, nil
 }
 
-// Moves tests the size of a fleet against a sensitivity case. If that changes by more than [sweep.Tolerance], the new
-// size is found to a tenth. If the fleet is no answer, any size within the limit moves the answer. Moves returns nil if
-// the case cannot run.
+// Moves tests whether a sensitivity case changes the size of a fleet by more than [sweep.Tolerance]. If so, it finds
+// the new size to within 10 %. isAnswer is false for a fleet that misses the target, and any passing size within the
+// limit then counts as a change. Moves returns nil if the case cannot run.
 func (sel *Selection) Moves(
 	ctx context.Context, sensitivity *sweep.SensitivityCase, fleet *Outcome, isAnswer bool, limit Limit,
 ) (*study.Dependence, error) {
@@ -196,11 +195,10 @@ func (sel *Selection) Moves(
 		}
 	}
 
-	cheapest, err := sel.tryOtherShapes(fleet, sameShape, limit, func(
-		c space.Candidate, limit Limit,
-	) (*Outcome, error) {
-		return caseSearch.newSensitivitySizer(limit).sizeFrom(ctx, c.Shape, c)
-	})
+	cheapest, err := sel.tryOtherShapes(fleet, sameShape, limit,
+		func(c space.Candidate, limit Limit) (*Outcome, error) {
+			return caseSearch.newSensitivitySizer(limit).sizeFrom(ctx, c.Shape, c)
+		})
 	dependence.Trials = caseSearch.numTrials()
 
 	switch {
@@ -223,13 +221,14 @@ func (sel *Selection) Moves(
 	return dependence, err
 }
 
-// isRounding reports whether two fleets differ by a single GPU, as the least change of the traffic can make them do.
-// In the smallest fleets that GPU is a quarter or more, and counts.
+// isRounding reports whether two fleets of over four GPUs differ by a single GPU, which the slightest change of the
+// traffic can cause. In a smaller fleet, one GPU is a quarter or more, so it counts as a real difference.
 func isRounding(gpus, otherGPUs int) bool {
 	const smallFleetGPUs = 4
 	return max(gpus, otherGPUs)-min(gpus, otherGPUs) == 1 && min(gpus, otherGPUs) > smallFleetGPUs
 }
 
+// newSensitivitySizer returns a sizer that finds sizes only to within 10 %.
 func (s *Search) newSensitivitySizer(limit Limit) *shapeSizer {
 	sizer := s.newSizer(limit)
 	sizer.roughAboveCost = 0
@@ -237,7 +236,9 @@ func (s *Search) newSensitivitySizer(limit Limit) *shapeSizer {
 	return sizer
 }
 
-// sizeAtTolerance returns the largest size within the tolerance above a candidate, or the largest beyond it below.
+// sizeAtTolerance returns the size whose trial shows whether a candidate changes by more than [sweep.Tolerance]. If
+// above is set, each pool gets the largest count up to its own times the tolerance. Otherwise it gets the largest count
+// below its own divided by the tolerance, but at least 1.
 func sizeAtTolerance(c space.Candidate, above bool) space.Candidate {
 	const rounding = 1e-9
 	for pool, n := range c.Counts {
@@ -264,7 +265,7 @@ func (sel *Selection) LoadUnder(
 		candidates = append(candidates, limit.Largest(shape, nil)...)
 	}
 
-	// A load fits if any candidate meets the target. If none does, the first miss stands for them all.
+	// A load fits if any candidate meets the target. If none does, the first miss is returned.
 	numTrials := 0
 	dependence, err := sel.scope.Lab.LoadUnder(sensitivity, axis, maxLoad,
 		func(load float64) (first *study.Trial, err error) {
@@ -276,7 +277,7 @@ func (sel *Selection) LoadUnder(
 				t, err := caseSearch.runScaled(ctx, axis, b, load/fleetLoad)
 				numTrials++
 				if err != nil || t.Meets(&sel.scope.Lab.Target) {
-					candidates = candidates[i:] // those that have failed here take no higher load
+					candidates = candidates[i:] // a candidate that failed here would fail at a higher load too
 					return t, err
 				}
 				first = cmp.Or(first, t)

@@ -15,8 +15,8 @@ type shapeSizer struct {
 	limit         Limit
 	guessedCounts []int // the instances that each pool is thought to need; nil if nothing is known
 	misses        []*Outcome
-	// roughAboveCost is the cost above which the result may have one instance in roughDivisor too many, and pools are
-	// not traded for each other.
+	// Above roughAboveCost, sizing is rough: a pool may end up too large by the fraction 1/roughDivisor, and
+	// [shapeSizer.tradeInstances] is skipped.
 	roughAboveCost float64
 	roughDivisor   int
 }
@@ -27,28 +27,28 @@ func (s *Search) newSizer(limit Limit) *shapeSizer {
 
 func (s *shapeSizer) isRough(c space.Candidate) bool { return c.Cost() > s.roughAboveCost }
 
-// Resize finds the cheapest size of a shape, starting from that of another candidate. It returns nil if
-// none meets the target.
+// Resize finds the cheapest size of a shape, starting from the GPU counts of guess. It returns nil if no size within
+// the limit meets the target.
 func (s *Search) Resize(ctx context.Context, shape *space.Shape, guess space.Candidate, limit Limit) (*Outcome, error) {
 	return s.newSizer(limit).sizeFrom(ctx, shape, guess)
 }
 
-// sizeFrom grows a shape from the size of another candidate until it passes, and then descends. It returns nil if no
-// size within the limit passes.
+// sizeFrom grows a shape from the GPU counts of guess until it passes, and then shrinks it. It returns nil if no size
+// within the limit passes.
 func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, guess space.Candidate) (*Outcome, error) {
 	c := space.Smallest(shape)
 	if !s.limit.allows(c) {
 		return nil, nil
 	}
 
-	// Each pool starts with the GPUs that it has in like, or with an equal part of them if like has other pools.
+	// Each pool starts with the GPUs that it has in guess. If guess has a different number of pools, its GPUs are
+	// divided equally.
 	for pool, p := range shape.Pools() {
 		gpus := guess.NumGPUs() / len(shape.Pools())
 		if len(guess.Pools()) == len(shape.Pools()) {
 			gpus = guess.PoolGPUs(pool)
 		}
-		c = c.With(pool, max(1,
-			min(s.limit.maxInstances(c, pool), gpus/int(p.GPUs()))))
+		c = c.With(pool, max(1, min(s.limit.maxInstances(c, pool), gpus/int(p.GPUs()))))
 	}
 	s.guessedCounts = c.Counts
 
@@ -56,7 +56,7 @@ func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, guess spa
 	for step := 1; len(next) > 0; step *= 2 {
 		for _, c := range next {
 			o, err := s.trySize(ctx, c)
-			if err != nil || o.Status == study.Refused { // a refusal holds for every size
+			if err != nil || o.Status == study.Refused { // a refusal applies to every size
 				return nil, err
 			}
 			if o.Passed {
@@ -68,7 +68,7 @@ func (s *shapeSizer) sizeFrom(ctx context.Context, shape *space.Shape, guess spa
 	return nil, nil
 }
 
-// trySize tries a size, and remembers if it fails.
+// trySize is [Search.Try], but also prefetches the likely next sizes and records a miss.
 func (s *shapeSizer) trySize(ctx context.Context, c space.Candidate) (*Outcome, error) {
 	defer s.search.prefetch(s.likelyAfter(c)...)()
 	o, err := s.search.Try(ctx, c)
@@ -126,11 +126,9 @@ func (s *shapeSizer) largerSizes(c space.Candidate, steps int) (list []space.Can
 			// This visits the pools forwards from the first one, or backwards from the last one.
 			pool := max(i-firstPool, firstPool-i)
 			n := c.Counts[pool]
-			larger = larger.With(pool,
-				min(s.limit.maxInstances(larger, pool), n+steps*max(1, n/stepsToDouble)))
+			larger = larger.With(pool, min(s.limit.maxInstances(larger, pool), n+steps*max(1, n/stepsToDouble)))
 		}
-		if space.InGridOrder(larger, c) != 0 &&
-			(list == nil || space.InGridOrder(larger, list[0]) != 0) {
+		if space.InGridOrder(larger, c) != 0 && (list == nil || space.InGridOrder(larger, list[0]) != 0) {
 			list = append(list, larger)
 		}
 	}
@@ -161,10 +159,10 @@ func (s *shapeSizer) shrinkFleet(ctx context.Context, o *Outcome) (_ *Outcome, e
 	return o, nil
 }
 
-// shrinkPool takes instances from one pool while the candidate passes. It tries the guess first. From the guess
-// or below, it takes 1, 2, 4, … instances at a time. Otherwise it takes 1, 2, 4, … eighths of the
-// pool until a size fails. No step goes beyond the middle between the sizes that pass and fail, so it ends as a
-// bisection.
+// shrinkPool removes instances from one pool while the candidate passes. It tries the guessed count first. At or below
+// that count, it removes 1, 2, 4, … times [shapeSizer.minStep]. Otherwise it removes 1, 2, 4, … eighths of the pool
+// until a size fails. These steps never go below the middle between the sizes that pass and fail, so the search ends as
+// a bisection.
 func (s *shapeSizer) shrinkPool(ctx context.Context, o *Outcome, pool int) (*Outcome, error) {
 	const stepDivisor = 8
 	guess := 0

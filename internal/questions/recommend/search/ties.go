@@ -27,13 +27,14 @@ func (s *Search) equalCostNeighbours(o *Outcome) (list []space.Candidate) {
 
 // tieCandidates returns the neighbours of the best fleet that may replace it by their headroom.
 func (s *Search) tieCandidates(best *Outcome) []space.Candidate {
-	router := best.Labels()[tunable.Router] // a full answer has sized the other routers, and a brief one leaves them out
+	// Other routers are skipped: a full answer has sized them already, and a brief one leaves them out.
+	router := best.Labels()[tunable.Router]
 	return slices.DeleteFunc(s.equalCostNeighbours(best), func(c space.Candidate) bool {
 		return !c.Has(tunable.Router, router) || !s.mayReplace(c.Shape, best)
 	})
 }
 
-// nearTies is [Search.tieCandidates] without the many that change both pools.
+// nearTies is [Search.tieCandidates] without the many pairs that differ from the best fleet in both pools.
 func (s *Search) nearTies(best *Outcome) []space.Candidate {
 	return slices.DeleteFunc(s.tieCandidates(best), func(c space.Candidate) bool {
 		return c.Kind == best.Kind &&
@@ -100,8 +101,8 @@ func (sel *Selection) keepSettings(ctx context.Context, best *Outcome) (*Outcome
 	return best, nil
 }
 
-// mostHeadroom returns the fleet that holds and takes the most traffic, to a tenth, at the cost of the best one. It
-// leaves no more of the engine's defaults.
+// mostHeadroom returns the fleet with the most headroom, to within 10 points, among those that hold and cost as much as
+// best. It ignores fleets that change more of the engine's defaults than best does.
 func (sel *Selection) mostHeadroom(ctx context.Context, best *Outcome, ties tieList) (*Outcome, error) {
 	const stepPercent = 10
 	contenders, err := sel.pickContenders(ctx, best, ties, func(shape *space.Shape) bool {
@@ -111,12 +112,7 @@ func (sel *Selection) mostHeadroom(ctx context.Context, best *Outcome, ties tieL
 		return nil, err
 	}
 
-	survivors, err := sel.Uses().Checks.bisectContenders(
-		ctx,
-		contenders,
-		stepPercent,
-		func(*finalist) int { return 0 },
-	)
+	survivors, err := sel.Uses().Checks.bisectContenders(ctx, contenders, stepPercent, func(*finalist) int { return 0 })
 	if err != nil {
 		return nil, err
 	}
@@ -134,15 +130,18 @@ func (sel *Selection) mostHeadroom(ctx context.Context, best *Outcome, ties tieL
 	return sel.preferFinalist(ctx, winner)
 }
 
-// minHeadroomGain is the headroom, in points, for which a fleet may leave one of the engine's defaults.
+// minHeadroomGain is the extra headroom, in percentage points, that justifies changing one of the engine's defaults.
 const minHeadroomGain = 15
 
-// leaveDefaults returns a fleet of the best one's cost that gains [minHeadroomGain] by leaving a default, or else the
-// best one. It must gain that on all the traffic on which the headroom is measured.
+// leaveDefaults returns a fleet that costs as much as best and gains [minHeadroomGain] by changing a default of the
+// engine, or else best. The gain must show on each traffic on which the headroom is measured.
 func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tieList) (*Outcome, error) {
 	const step = HeadroomStep
 	isTuned := func(shape *space.Shape) bool { return shape.Tuned() > best.Tuned() }
-	handicap := func(f *finalist) int { return (minHeadroomGain - step) * space.OneIf(isTuned(f.Shape)) } // a tie keeps the default
+
+	// A tuned fleet must win by at least one step, since a tie keeps the default. So its handicap is one step less than
+	// the required gain.
+	handicap := func(f *finalist) int { return (minHeadroomGain - step) * space.OneIf(isTuned(f.Shape)) }
 
 	contenders, err := sel.pickContenders(ctx, best, ties, isTuned)
 	if err != nil {
@@ -168,8 +167,8 @@ func (sel *Selection) leaveDefaults(ctx context.Context, best *Outcome, ties tie
 	return sel.preferFinalist(ctx, winner)
 }
 
-// anyGains reports whether one of some fleets passes at [minHeadroomGain] above the headroom of the incumbent. Mostly
-// none does, and the answer needs that headroom anyway, so each of them costs one trial.
+// anyGains tests whether any of the other fleets passes at [minHeadroomGain] above the incumbent's headroom. Usually
+// none does. The answer needs the incumbent's headroom anyway, so this test adds only one trial per fleet.
 func (s *Search) anyGains(ctx context.Context, incumbent *finalist, others []*finalist) (bool, error) {
 	if len(others) == 0 {
 		return false, nil
@@ -188,7 +187,8 @@ func (s *Search) anyGains(ctx context.Context, incumbent *finalist, others []*fi
 	return slices.Contains(passed, true), err
 }
 
-// passesAt reports whether a fleet meets the target at a percentage of the load, up to [sweep.MaxHeadroomPercent].
+// passesAt tests whether a fleet meets the target at a percentage of the load. Above [sweep.MaxHeadroomPercent] it
+// returns false without a trial.
 func (s *Search) passesAt(ctx context.Context, f *finalist, percent int) (bool, error) {
 	if percent > sweep.MaxHeadroomPercent {
 		return false, nil
@@ -205,9 +205,9 @@ func (sel *Selection) preferFinalist(ctx context.Context, winner *finalist) (*Ou
 	return sel.confirmCheapest(ctx)
 }
 
-// mayReplace reports whether headroom may decide between a shape and the best fleet. It never outweighs today's
-// settings, prefix caching, a lever's condition or a router that does not exist. The headroom of a kind of fleet that was never
-// measured is less certain, and counts only if the best fleet barely passes.
+// mayReplace reports whether a shape may replace the best fleet by having more headroom. It may not if it is advisory,
+// adds buckets or levers, drops prefix caching, or changes more of today's settings. The headroom of an unmeasured
+// shape is less certain, so it replaces a measured fleet only if that fleet barely passes.
 func (s *Search) mayReplace(shape *space.Shape, best *Outcome) bool {
 	addsBuckets := shape.Kind == space.SeveralBuckets && best.Kind != shape.Kind
 	dropsCaching := shape.DropsPrefixCaching() && !best.DropsPrefixCaching()
@@ -220,14 +220,14 @@ func (s *Search) mayReplace(shape *space.Shape, best *Outcome) bool {
 	return !asksMore && (!isLessCertain || s.barelyPasses(best))
 }
 
-// barelyPasses reports whether an outcome has used up half of the misses that the target allows.
+// barelyPasses reports whether an outcome has used up over half of the misses that the target allows.
 func (s *Search) barelyPasses(o *Outcome) bool {
 	return 1-o.Attained() > (1-s.scope.Lab.Target.Attain)/2
 }
 
-// pickContenders returns the best fleet, and then the few admitted ones of its cost that stay furthest from their
-// bounds. Each has other numbers of instances than those before it, or else attains more or stays further from the
-// bounds.
+// pickContenders returns the best fleet, followed by up to two admitted fleets of the same cost whose latencies stay
+// furthest below the SLO's limits. A fleet with the same instance counts as an earlier contender must have a higher
+// attainment or stay further below the limits.
 func (sel *Selection) pickContenders(
 	ctx context.Context, best *Outcome, ties tieList, admits func(*space.Shape) bool,
 ) (contenders []*finalist, err error) {
@@ -240,8 +240,7 @@ func (sel *Selection) pickContenders(
 	target := &sel.scope.Lab.Target
 	tied := slices.DeleteFunc(slices.Clone(sel.finalists), func(f *finalist) bool {
 		isTied := f.Outcome != nil && !f.isUndersized && f.Cost() == best.Cost()
-		return f.Outcome != best &&
-			!(isTied && admits(f.Shape) && sel.baseSearch.mayReplace(f.Shape, best))
+		return f.Outcome != best && !(isTied && admits(f.Shape) && sel.baseSearch.mayReplace(f.Shape, best))
 	})
 	slices.SortStableFunc(tied, func(a, b *finalist) int {
 		bestFirst := space.OneIf(b.Outcome == best) - space.OneIf(a.Outcome == best)
@@ -268,7 +267,8 @@ func (sel *Selection) pickContenders(
 }
 
 // bisectContenders returns the fleets that take the most traffic, up to twice the load. It bisects the percentage of
-// the load in steps, and drops a fleet when it fails where another passes. Each gets its handicap on top, in points.
+// the load in multiples of step, and drops a fleet that fails where another passes. Each fleet's load is raised by its
+// handicap, in percentage points.
 func (s *Search) bisectContenders(
 	ctx context.Context, survivors []*finalist, step int, handicap func(*finalist) int,
 ) ([]*finalist, error) {
@@ -283,23 +283,22 @@ func (s *Search) bisectContenders(
 
 		passedPercent := int(bracket.Meets)
 		percent := int(load)
-		passing, err := MapParallel(ctx, s.scope.Lab, survivors, func(
-			ctx context.Context, f *finalist,
-		) (*finalist, error) {
-			fleetPercent := percent + handicap(f)
-			if fleetPercent > maxPercent {
-				return nil, nil
-			}
-			defer s.prefetchLoads(
-				f.Base,
-				max(passedPercent+5, (passedPercent+percent)/2/step*step)+handicap(f),
-				min(maxPercent, fleetPercent+step),
-			)()
-			if passes, err := s.passesAt(ctx, f, fleetPercent); !passes {
-				return nil, err
-			}
-			return f, nil
-		})
+		passing, err := MapParallel(ctx, s.scope.Lab, survivors,
+			func(ctx context.Context, f *finalist) (*finalist, error) {
+				fleetPercent := percent + handicap(f)
+				if fleetPercent > maxPercent {
+					return nil, nil
+				}
+				defer s.prefetchLoads(
+					f.Base,
+					max(passedPercent+5, (passedPercent+percent)/2/step*step)+handicap(f),
+					min(maxPercent, fleetPercent+step),
+				)()
+				if passes, err := s.passesAt(ctx, f, fleetPercent); !passes {
+					return nil, err
+				}
+				return f, nil
+			})
 
 		// A load at which every fleet fails drops none of them.
 		passing = slices.DeleteFunc(passing, func(f *finalist) bool { return f == nil })

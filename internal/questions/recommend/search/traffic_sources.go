@@ -13,16 +13,17 @@ type TrafficSources struct {
 	// Checks gives the headroom and the other metrics beside the answer: the excerpt if there is one and no fleet
 	// has been refuted, or else the given traffic.
 	Checks *Search
-	// Hints gives the metrics that the first screen lacks: a part of the fleet for a rough answer, or else as Checks.
+	// Hints gives the metrics that are not on the first screen. It is the screening search of Checks if sizes are rough
+	// and there is one, and otherwise Checks itself.
 	Hints *Search
-	// Headroom has the copies on which the headroom must hold too, and Rivals those on which the fleets beside the
-	// winner must. Each is nil if no copies are needed.
+	// Headroom has the copies on which the headroom must hold too. Rivals has the copies on which the fleets shown
+	// beside the winner must hold. Each is nil if no copies are needed.
 	Headroom, Rivals *Search
-	// isRough reports a brief answer whose given traffic was long enough to size a fleet.
+	// isRough allows rough sizes: the answer is brief, and the given traffic was long enough to size a fleet.
 	isRough bool
 }
 
-// Uses returns the traffic for each metric, as far as the fleets have been confirmed.
+// Uses returns the traffic to use for each metric. The result may change as more fleets are confirmed.
 func (sel *Selection) Uses() TrafficSources {
 	sources := TrafficSources{
 		Decisive: sel.stageSearch(sel.lastFailedStage),
@@ -47,8 +48,9 @@ func (sel *Selection) Uses() TrafficSources {
 	return sources
 }
 
-// mayHideOverload reports whether a rate could exceed the capacity and still pass on traffic that is as long as a
-// confirmation. An excess of 1 % delays its last calls by 1 % of that time, which a tighter TTFT limit shows.
+// mayHideOverload reports whether a rate could exceed the fleet's capacity and still pass on traffic that is as long as
+// a confirmation. An overload of 1 % delays the last calls by 1 % of that duration, so a TTFT limit below that delay
+// reveals the overload.
 func (sel *Selection) mayHideOverload() bool {
 	c := sel.scope.Base.Written()
 	isTight := c.SLA != nil && c.SLA.TTFTMs != nil && *c.SLA.TTFTMs < sweep.LongerMs/100
@@ -64,9 +66,9 @@ func (sel *Selection) sideRowSearch(t sweep.Traffic) *Search {
 	return sel.baseSearch.onTraffic(t)
 }
 
-// numRivalStages returns how many stages the fleets that are shown beside the winner must pass. Usually that is the
-// first. If a later stage has refuted a fleet, they must pass that too, but 9 copies replace the last stage
-// if that has very many calls. A trace that is as long as a confirmation needs none, unless a fleet was refuted.
+// numRivalStages returns how many stages the fleets that are shown beside the winner must pass, usually one. If a later
+// stage has refuted a fleet, they must pass that stage too, unless it is the last stage and has very many calls: they
+// then stop one stage earlier. A trace that is as long as a confirmation needs no stage, unless a fleet was refuted.
 func (sel *Selection) numRivalStages() int {
 	const manyCalls = 100_000
 	if sel.lastFailedStage == 0 && sel.isTrafficLong {
@@ -74,16 +76,15 @@ func (sel *Selection) numRivalStages() int {
 	}
 
 	n := min(max(1, sel.lastFailedStage), len(sel.stages))
-	if n > 1 &&
-		n == len(sel.stages) &&
-		sel.callsPerCopy*float64(sel.stages[n-1].traffic.Copies.Copies) > manyCalls {
+	if n > 1 && n == len(sel.stages) && sel.callsPerCopy*float64(sel.stages[n-1].traffic.Copies.Copies) > manyCalls {
 		return n - 1
 	}
 	return n
 }
 
-// Under returns a search under the opposite of one of a fleet's assumptions. It runs on the traffic that has decided
-// the fleet's size. That is the given one or its excerpt, unless it is too short to be a load or a fleet has failed on its copies.
+// Under returns a search under a sensitivity case, on the traffic that decided the fleet's size. This is the given
+// traffic or its excerpt. Copies are used instead if the trace has few rows or did not reach its load, or if a fleet
+// has failed on copies.
 func (sel *Selection) Under(sensitivity *sweep.SensitivityCase, fleet *Outcome) *Search {
 	t := sweep.Traffic{Opposite: sensitivity, Copies: sel.Uses().Decisive.traffic.Copies}
 	if fleet.Point.HasFewRows() || !fleet.Reached() {

@@ -43,7 +43,6 @@ func Assign(key string, value any) keys.Assignment {
 	return keys.Assign(tunable.SearchOrigin, key, fmt.Sprint(value)).As(keys.Searched)
 }
 
-// axisOf returns the axis of one key.
 func axisOf[T any](key string, values ...T) keys.Axis {
 	axis := keys.Axis{Name: key, At: "the default space"}
 	for _, v := range values {
@@ -108,7 +107,8 @@ type fleetGrid struct {
 	prefillAxes, decodeAxes sweep.Grid
 }
 
-// addAxes gives each axis to the pool that has all its keys, if b has a pair of pools.
+// addAxes adds axes to the grid. If b is a pair, an axis that sets only keys of one pool goes to that pool. Other axes
+// are common.
 func (f *fleetGrid) addAxes(b *config.Base, axes ...keys.Axis) {
 	for _, axis := range axes {
 		switch {
@@ -205,7 +205,7 @@ func (s *Scope) pairGrid(b *config.Base) fleetGrid {
 	}
 }
 
-// NotSearched names the default axes that the user's have replaced.
+// NotSearched names the default axes that are not searched because the user's own axes replace them.
 func (s *Scope) NotSearched() []string {
 	names := []string{}
 	if s.Axes == nil {
@@ -223,16 +223,14 @@ func (s *Scope) NotSearched() []string {
 	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.Fixed.Fixes(tunable.TensorParallel) {
 		names = append(names, s.layoutGrid(s.Fixed, metrics.Aggregated).Names()...)
 	}
-	names = append(names, slices.DeleteFunc(engineGrid(s.Fixed).Names(), func(key string) bool {
-		return varies(key)
-	})...)
+	names = append(names,
+		slices.DeleteFunc(engineGrid(s.Fixed).Names(), func(key string) bool { return varies(key) })...)
 	if !varies(PrefillSection) && maySplit(s.Fixed) {
 		names = append(names, PoolsAxis)
 	}
 	return names
 }
 
-// randomRouters are the default routers that pick at random.
 var randomRouters = []string{"power_of_two", "random"}
 
 // routerGrid returns the axis of routing policies, or nil if the user has fixed one. Policies that use prefixes or
@@ -256,7 +254,7 @@ func (s *Scope) routerGrid(b *config.Base) sweep.Grid {
 	return sweep.Grid{axisOf(tunable.Router, modes...)}
 }
 
-// likeliestRouter returns the one of [Scope.routerGrid] that usually needs the fewest GPUs.
+// likeliestRouter returns the router of [Scope.routerGrid] that usually needs the fewest GPUs on this traffic.
 func (s *Scope) likeliestRouter() string {
 	switch {
 	case s.Traffic.sharesPrefixes && s.Traffic.hasSessions:
@@ -281,11 +279,8 @@ func (s *Scope) bucketValues() (values []keys.Value, byLabel map[string]*study.B
 	}
 
 	if len(borders) > 0 &&
-		(HasOwnPools(s.Fixed) ||
-			userAxes.Sets(s.Fixed, "cluster.buckets") ||
-			userAxes.Sets(s.Fixed, PrefillSection)) {
-		return nil, nil, usererr.New(
-			"--borders cannot be used with a configuration that has buckets or pools of its own").
+		(HasOwnPools(s.Fixed) || userAxes.Sets(s.Fixed, "cluster.buckets") || userAxes.Sets(s.Fixed, PrefillSection)) {
+		return nil, nil, usererr.New("--borders cannot be used with a configuration that has buckets or pools of its own").
 			Remedy("Remove --borders, or those sections.")
 	}
 

@@ -20,15 +20,14 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// spaceBuilder lists the shapes of a space.
 type spaceBuilder struct {
 	scope          *Scope
 	space          *Space
 	ctx            context.Context
 	heldValues     Labels // an axis that has a value here keeps only that one
-	nextIndex      int    // of a shape or an excluded shape
+	nextIndex      int    // the gridIndex of the next shape or excluded shape
 	levers         []string
-	shapesByLabels map[string]*Shape // the labels have the values that the defaults stand for
+	shapesByLabels map[string]*Shape // in the keys, "default" is replaced by its actual value
 }
 
 // newSpace lists the shapes with each of some sets of levers. heldValues is as for [Scope.List].
@@ -55,9 +54,7 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*leverRule, heldValu
 	}
 
 	// An axis without a name only sets keys, and is not shown.
-	builder.space.axes = slices.DeleteFunc(builder.space.axes, func(a keys.Axis) bool {
-		return a.Name == ""
-	})
+	builder.space.axes = slices.DeleteFunc(builder.space.axes, func(a keys.Axis) bool { return a.Name == "" })
 	builder.space.todaysLabels = s.todaysLabels()
 	builder.space.trimForOneClient()
 	builder.fillGaps()
@@ -117,8 +114,8 @@ func (b *spaceBuilder) addLevers(base *config.Base, outer gridPoint, levers []*l
 	return nil
 }
 
-// expandGrid records the axes of a grid in the space, and returns the grid's points. An axis with a held value keeps
-// only that.
+// expandGrid records the axes of a grid in the space, and returns the grid's points. An axis that contains its held
+// value is reduced to that value.
 func (b *spaceBuilder) expandGrid(g sweep.Grid) []gridPoint {
 	g = slices.Clone(g)
 	for i := range g {
@@ -178,7 +175,7 @@ func newCommonPoint(base *config.Base, outer, common gridPoint) (shared *commonP
 	return shared, err
 }
 
-// addGrid adds the shapes of a grid. outer is the point that base has already.
+// addGrid adds the shapes of a grid. outer is the point whose assignments have already been applied to base.
 func (b *spaceBuilder) addGrid(base *config.Base, outer gridPoint, grid *fleetGrid) error {
 	routers, common := b.expandGrid(grid.routerAxes), b.expandGrid(grid.commonAxes)
 
@@ -232,16 +229,16 @@ func (b *spaceBuilder) addUnpaired(shared *commonPoint, router gridPoint, start 
 		slices.Concat(router.assignments, repairAssignments(allPools, start.repairs)))
 }
 
-// isInitialRouter reports whether the initial shapes have a router. They have the likeliest one,
-// unless the router is not varied.
+// isInitialRouter reports whether shapes with this router can be initial. If the router is varied, only the likeliest
+// one qualifies.
 func (b *spaceBuilder) isInitialRouter(router gridPoint) bool {
 	return router.assignments == nil ||
 		b.heldValues != nil ||
 		router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
-// isOtherRouter reports whether a point is a default router other than that of the initial shapes, and does
-// nothing but pick a rank. With a single rank, all such routers give the same run.
+// isOtherRouter reports whether a router from the default axis is not the initial one, and does nothing but pick a
+// rank. With a single rank, all such routers give the same run. It is always false for a deployment's files.
 func (b *spaceBuilder) isOtherRouter(router gridPoint) bool {
 	return b.scope.Base.Deployment() == nil &&
 		!b.isInitialRouter(router) &&
@@ -293,7 +290,8 @@ func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []
 		if start.err != nil {
 			err := start.err
 			if !errors.As(err, new(*tooSmallError)) {
-				_, unmirroredErr := b.scope.Lab.Point(withoutTotalInstances(base)) // this error names the keys as the user wrote them
+				// Prefer the error of the unmirrored configuration, which names the keys as the user wrote them.
+				_, unmirroredErr := b.scope.Lab.Point(withoutTotalInstances(base))
 				err = cmp.Or(unmirroredErr, err)
 			}
 			b.exclude(base, shared.merge(point).labels, err)
@@ -319,8 +317,8 @@ func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []
 	return parts
 }
 
-// addShape completes a shape whose configuration is base with some assignments. It leaves out one that
-// cannot run, or that an earlier one equals.
+// addShape completes a shape and adds it to the space. The shape's configuration is base plus the assignments. A shape
+// that cannot run is recorded as excluded instead.
 func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoint, assignments []keys.Assignment) {
 	shape.GPU = gpuOf(shape.pools)
 	shape.levers = b.levers
@@ -328,8 +326,8 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 	shape.hasRandomRouter = shape.hasOtherRouter && slices.Contains(randomRouters, router.labels[tunable.Router])
 	shape.isAdvisory = b.scope.isAdvisory(base, router, shape.labels)
 
-	// A shape that equals an earlier one, once "default" is replaced by its value, becomes an alias of that shape. An
-	// advisory shape cannot stand for one that can win.
+	// A shape that equals an earlier one, once "default" is replaced by its value, becomes an alias of that shape. But
+	// a shape that can win never becomes an alias of an advisory one.
 	resolvedLabels := maps.Clone(shape.labels)
 	maps.Copy(resolvedLabels, b.scope.defaultsInUse(shape.labels, base, shape.pools).labels)
 	key := fmt.Sprint(resolvedLabels)
@@ -371,7 +369,7 @@ func (b *spaceBuilder) addShape(shape *Shape, base *config.Base, router gridPoin
 	}
 }
 
-// exclude records why a shape, or a part of pairs, cannot run.
+// exclude records why a shape, or a prefill or decode part, cannot run.
 func (b *spaceBuilder) exclude(base *config.Base, labels Labels, reason error) {
 	e := &excludedShape{gridIndex: b.nextIndex, labels: labels, err: reason}
 	b.nextIndex++

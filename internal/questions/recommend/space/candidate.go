@@ -18,7 +18,7 @@ type Candidate struct {
 	Counts []int
 }
 
-// WithCounts returns the candidate of a shape with so many instances in each pool.
+// WithCounts returns the candidate of a shape with counts[i] instances in pool i.
 func (s *Shape) WithCounts(counts ...int) Candidate { return Candidate{s, counts} }
 
 // Smallest returns the candidate of a shape with one instance in each pool.
@@ -69,8 +69,9 @@ func (c Candidate) WithOneMore() Candidate {
 	return c
 }
 
-// IsRedundant reports whether a candidate need not run, because the one with the usual router gives the same run.
-// That is so if each pool has a single rank, which leaves a router nothing to choose, or if all ranks are idle.
+// IsRedundant reports whether a candidate need not run, because the same fleet with the usual router gives the same
+// run. The router makes no difference if each pool has a single rank, or if a single client always finds all ranks
+// idle.
 func (c Candidate) IsRedundant() bool {
 	for pool, p := range c.pools {
 		if c.Counts[pool]*p.Engine.DPSize > 1 && !c.hasOneClient {
@@ -91,10 +92,7 @@ func (c Candidate) Key() CandidateKey { return CandidateKey{c.Shape, fmt.Sprint(
 
 // InGridOrder compares candidates by their shapes and then their counts.
 func InGridOrder(a, b Candidate) int {
-	return cmp.Or(
-		cmp.Compare(a.gridIndex, b.gridIndex),
-		slices.Compare(a.Counts, b.Counts),
-	)
+	return cmp.Or(cmp.Compare(a.gridIndex, b.gridIndex), slices.Compare(a.Counts, b.Counts))
 }
 
 // Times returns a candidate with a multiple of the instances in each pool.

@@ -21,9 +21,9 @@ const (
 	prefillTokensKey = "engine.sglang.max_prefill_tokens"
 )
 
-// isAdvisory reports whether a shape may be shown, but cannot win, because the user could not deploy it. That
-// holds for scored buckets, for a router that launch.sh cannot start, and for another router than that of the
-// deployment's files. b does not have the choice of the router yet.
+// isAdvisory reports whether a shape may be shown, but cannot win, because the user could not deploy it. This applies
+// to scored buckets, to a router that launch.sh cannot start, and to a router that differs from the one in the
+// deployment's files. b is the configuration before the router's assignments.
 func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool {
 	if border := s.Border(labels[PoolsAxis]); border != nil && border.Routing == scoredBuckets {
 		return true
@@ -35,14 +35,14 @@ func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool
 		return false
 	case s.Base.Deployment() != nil && !s.choosesRouter():
 		return true
-	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user has it
+	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user runs this router already
 		return false
 	}
 	return !fleetcmd.HasPolicy(mode) || (labels[PoolsAxis] != splitPools && conflictsWithOtherPool(b, mode))
 }
 
-// conflictsWithOtherPool reports whether a router would give one of the user's two pools a policy that no router can
-// combine with that of the other.
+// conflictsWithOtherPool applies to a pair in which the user has set the routing policy of exactly one pool. It reports
+// whether no real router can combine that policy with mode in the other pool.
 func conflictsWithOtherPool(b *config.Base, mode string) bool {
 	cluster := &b.Written().Cluster
 	hasPrefillRouter, hasDecodeRouter :=
@@ -75,7 +75,7 @@ func (s *Scope) launchAssignments(shape *Shape, point *sweep.Point) (assignments
 			assignments = append(assignments, Assign(section+".router.gateway", gateway))
 		}
 
-		// SGLang's max_prefill_tokens is raised to a rank's chunk.
+		// SGLang's max_prefill_tokens is raised to the token budget of one rank, unless the user has set it.
 		chunk := pool.TokenBudget() / pool.Engine.DPSize
 		raisesLimit := pool.Engine.Backend == "sglang" && chunk > pool.Engine.SGLang.MaxPrefillTokens
 		if raisesLimit && !point.Base.Fixes(prefillTokensKey) {
@@ -96,8 +96,8 @@ func (s *Scope) launchAssignments(shape *Shape, point *sweep.Point) (assignments
 	return assignments
 }
 
-// withDeepEP returns a point with the kernels and the limits under which launch.sh starts DeepEP. They change
-// the engine's defaults. A user's server that has DeepEP keeps its limits.
+// withDeepEP returns a point with the kernels and the sequence limit that launch.sh sets for DeepEP in place of the
+// engine's defaults. If the user's server has DeepEP already, it keeps its own limit.
 func (s *Scope) withDeepEP(point *sweep.Point) (*sweep.Point, error) {
 	var assignments []keys.Assignment
 	for i, section := range point.Sections {
@@ -124,13 +124,12 @@ func (s *Scope) withDeepEP(point *sweep.Point) (*sweep.Point, error) {
 	return s.Vary(point.Base, assignments...)
 }
 
-// checkHandOff returns why no KV would move between the pools of a shape.
+// checkHandOff returns an error if the prefill pool of a pair could not transfer KV to its decode pool.
 func checkHandOff(shape *Shape) error {
 	if shape.Kind != PairedPools {
 		return nil
 	}
-	if shape.pools[0].CheckHandOff(&shape.pools[1].Deployment) != nil &&
-		shape.parts[Prefill].assignments != nil {
+	if shape.pools[0].CheckHandOff(&shape.pools[1].Deployment) != nil && shape.parts[Prefill].assignments != nil {
 		return &tooSmallError{
 			kind: "contexts",
 			text: "No KV would move between the pools: their sizes of decode context parallelism do not go together.",
@@ -149,8 +148,8 @@ func checkHandOff(shape *Shape) error {
 	}
 }
 
-// ExtendedContext warns if the best fleet serves calls beyond the model's context only because the search
-// has taken the user's limit for an extension.
+// ExtendedContext warns if the best fleet serves calls beyond the model's context only because the search assumed, from
+// a larger max_model_len, that the user extends the context.
 func (s *Scope) ExtendedContext(best *sweep.Point) (findings metrics.Findings) {
 	for i := range best.Plan.Pools {
 		p := &best.Plan.Pools[i]

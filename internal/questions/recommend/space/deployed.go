@@ -19,9 +19,9 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// editableGrid returns the default axes for a deployment's files. They hold the fleets that changed values in the
-// files can give, and the other routers as advice. The files' own value comes first, so that a tie changes
-// nothing.
+// editableGrid returns the default axes for a deployment's files. The axes cover the fleets that can be reached by
+// editing values in the files, and the other routers, which are usually advisory. Today's value comes first on each
+// axis, so that a tie changes nothing.
 func (s *Scope) editableGrid(b *config.Base) (grid fleetGrid) {
 	deployment := s.Base.Deployment()
 	for _, axis := range s.routerGrid(b) {
@@ -50,9 +50,10 @@ func (s *Scope) editableGrid(b *config.Base) (grid fleetGrid) {
 
 	if len(deployment.Pools) == 1 {
 		for _, axis := range engineGrid(b) {
+			// A value with the same label as today's is not a duplicate, because the axis's values are per rank.
 			todaysValue := keys.Value{Label: s.todaysValue(axis.Name)}
 			others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Set == nil })
-			axis.Values = append([]keys.Value{todaysValue}, others...) // a value with the same label stays, since it counts for each rank
+			axis.Values = append([]keys.Value{todaysValue}, others...)
 			grid.addAxes(b, axis)
 		}
 	}
@@ -65,7 +66,6 @@ func (s *Scope) choosesRouter() bool {
 	return isAssumed && !s.Fixed.Fixes(tunable.Router) && s.Base.Deployment().IsLoneServer()
 }
 
-// todaysValue returns the label of today's value of an engine axis.
 func (s *Scope) todaysValue(key string) string {
 	return cmp.Or(string(PoolSettings(s.Fixed, allPools)[key]), DefaultValue)
 }
@@ -90,12 +90,11 @@ func withTodaysValue(axis keys.Axis, label string) keys.Axis {
 	return axis
 }
 
-// todaysLayout returns the layout that a pool has today.
 func (s *Scope) todaysLayout(section string) parallelLayout {
 	settings := PoolSettings(s.Fixed, section)
 	size := func(key string) int {
 		n := 1
-		_ = json.Unmarshal(settings[key], &n) // one that is not set stays 1
+		_ = json.Unmarshal(settings[key], &n) // an unset size stays 1
 		return max(1, n)
 	}
 
@@ -111,7 +110,6 @@ func (s *Scope) todaysLayout(section string) parallelLayout {
 	}
 }
 
-// roleBySection holds the role of the pool in each section.
 var roleBySection = map[string]metrics.Pool{
 	"cluster":      metrics.Aggregated,
 	PrefillSection: metrics.PrefillPool,
@@ -124,7 +122,8 @@ func SectionOf(role string) string { return strings.TrimSuffix("cluster."+role, 
 // Unquoted returns a JSON string, or any other JSON value, as plain text.
 func Unquoted(value json.RawMessage) string { return strings.Trim(string(value), `"`) }
 
-// PoolSettings returns the keys that are set for the servers and the router of a pool, by their common names.
+// PoolSettings returns the settings that apply to the servers and the router of the pool in a section. The keys are in
+// their common form, such as engine.max_num_seqs, even if the pool's own section sets them.
 func PoolSettings(b *config.Base, section string) map[string]json.RawMessage {
 	settings := map[string]json.RawMessage{}
 	leaves := b.Leaves()
@@ -174,8 +173,8 @@ func (s *Scope) checkPodsFit(pools []*run.Pool) error {
 	return nil
 }
 
-// AsDeployed returns today's configuration: the user's servers as their text starts them, whatever the flags
-// fix for the search. If a deployment's files name a GPU, it has that one, and not the first of those to choose from.
+// AsDeployed returns today's configuration: the user's servers as their command or files start them, without the flags
+// that constrain the search. A GPU type that a deployment's files name replaces the first of the types to be searched.
 func (s *Scope) AsDeployed() (*config.Base, error) {
 	b, err := s.Base.AsDeployed()
 	if err != nil {

@@ -25,8 +25,8 @@ type engineAxis struct {
 	// lateValues lists the values that are tried only once some fleet is known to pass. List those that rarely pass
 	// where the other values fail, because the first doubling of the GPUs then needs fewer trials.
 	lateValues []int
-	// gapUnit, if not 0, lets the search try a value between two neighbours that miss different bounds. That
-	// value is a multiple of gapUnit.
+	// gapUnit, if not 0, lets the search try a multiple of gapUnit between two neighbouring values, if one of them
+	// mostly misses TPOT and the other does not.
 	gapUnit       int
 	resolvedValue func(*run.Pool) int
 }
@@ -51,7 +51,6 @@ func (a engineAxis) keyIn(b *config.Base) string {
 	return key
 }
 
-// engineKeys returns the key of each engine axis.
 func engineKeys(b *config.Base) (list []string) {
 	for _, a := range engineAxes {
 		list = append(list, a.keyIn(b))
@@ -59,8 +58,8 @@ func engineKeys(b *config.Base) (list []string) {
 	return list
 }
 
-// engineGrid returns the engine axes that a configuration leaves open, with their values for one rank. The
-// engine's default comes before the last value. The two are often equal, and of equal shapes the first one stays.
+// engineGrid returns the engine axes that a configuration leaves open, with their values for one rank. The engine's
+// default comes before the last value, because the two are often equal and only the first of two equal shapes is kept.
 func engineGrid(b *config.Base) (g sweep.Grid) {
 	for _, a := range engineAxes {
 		if key := a.keyIn(b); !b.Fixes(key) {
@@ -86,9 +85,9 @@ func perRankValues(b *config.Base, point gridPoint) Labels {
 	return values
 }
 
-// scaleForRanks returns the point that gives each rank of a pool some values. For example, SGLang divides its token
-// budget among the ranks, so 2,048 tokens for each of 8 ranks become 16,384. The common keys of b must describe
-// the pool, whose own keys are in section.
+// scaleForRanks converts values per rank to the labels and assignments of a pool. For example, SGLang divides its token
+// budget among the ranks, so 2,048 tokens for each of 8 ranks become 16,384. The common keys of b must describe the
+// pool, whose own keys are in section.
 func scaleForRanks(values Labels, b *config.Base, section string) gridPoint {
 	point, e := gridPoint{labels: Labels{}}, &b.Written().Engine
 	for _, a := range engineAxes {
@@ -113,7 +112,8 @@ func (p *commonPoint) isLate() bool {
 	})
 }
 
-// defaultsInUse returns the engine's default for each axis on which a shape has that, if all its pools agree.
+// defaultsInUse returns the actual value of each engine axis that is labelled "default", if all pools have the same
+// value. The result is empty if the user has given the grid.
 func (s *Scope) defaultsInUse(labels Labels, b *config.Base, pools []*run.Pool) gridPoint {
 	point := gridPoint{labels: Labels{}}
 	for _, a := range engineAxes {
@@ -127,11 +127,12 @@ func (s *Scope) defaultsInUse(labels Labels, b *config.Base, pools []*run.Pool) 
 	return point
 }
 
-// Tuned counts the engine axes on which a shape leaves the engine's default.
+// Tuned counts the engine axes on which a shape differs from the engine's default.
 func (s *Shape) Tuned() int { return s.numTunedAxes }
 
-// NearerToDefaults returns the shapes that are simpler than one by keeping more of the engine's defaults, the most
-// similar first. They have its GPU and its router. Only a single pool may have another layout, since pairs are many.
+// NearerToDefaults returns the shapes that are simpler than best and keep more of the engine's defaults, the most
+// similar first. They have the same cell and router as best. Only a single pool may differ in its layout too, since
+// there are many pairs.
 func (sp *Space) NearerToDefaults(best *Shape) []*Shape {
 	list := lists.Filter(sp.shapes, func(shape *Shape) bool {
 		isNear := (shape.Kind == OnePool && shape.Has(tunable.Router, best.labels[tunable.Router])) ||
@@ -141,23 +142,19 @@ func (sp *Space) NearerToDefaults(best *Shape) []*Shape {
 			shape.numTunedAxes < best.numTunedAxes &&
 			BySimplicity(shape, best) < 0
 	})
-	slices.SortStableFunc(list, func(a, b *Shape) int {
-		return a.Differences(best) - b.Differences(best)
-	})
+	slices.SortStableFunc(list, func(a, b *Shape) int { return a.Differences(best) - b.Differences(best) })
 	return list
 }
 
-// Gap holds a shape whose value on an engine axis lies between those of two others, which are equal otherwise. The
-// search tries it only if the two miss different bounds, and the proof leaves it out.
+// Gap holds three shapes that differ only in their value on one engine axis. The search tries Between only if Below and
+// Above miss different limits of the SLO, and the proof leaves it out.
 type Gap struct{ Below, Between, Above *Shape }
 
 // fillGaps adds a gap between each two neighbouring values of a default engine axis. Its value is their geometric
 // mean, rounded to the axis's gapUnit: 1,024 lies between 512 and 2,048.
 func (b *spaceBuilder) fillGaps() {
 	for _, axis := range engineAxes {
-		key, value := axis.keyIn(b.scope.Fixed), func(shape *Shape) int {
-			return axis.resolvedValue(shape.pools[0])
-		}
+		key, value := axis.keyIn(b.scope.Fixed), func(shape *Shape) int { return axis.resolvedValue(shape.pools[0]) }
 		varied := lists.Filter(slices.Concat(b.space.shapes, b.space.advisoryShapes), func(shape *Shape) bool {
 			return b.scope.Axes == nil && axis.gapUnit > 0 && shape.Kind != PairedPools && shape.labels[key] != ""
 		})
@@ -171,15 +168,13 @@ func (b *spaceBuilder) fillGaps() {
 				low, high := max(0, value(group[i])), value(above)
 				middle := axis.gapUnit * int(math.Round(math.Sqrt(float64(low*high))/float64(axis.gapUnit)))
 				if low < middle && middle < high {
-					b.space.gaps = append(b.space.gaps,
-						Gap{group[i], b.withValue(above, key, middle), above})
+					b.space.gaps = append(b.space.gaps, Gap{group[i], b.withValue(above, key, middle), above})
 				}
 			}
 		}
 	}
 }
 
-// gapShapes returns the shapes in the gaps.
 func (sp *Space) gapShapes() (list []*Shape) {
 	for _, g := range sp.gaps {
 		list = append(list, g.Between)

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// excludedShape is a shape, or a part of pairs, that cannot run.
+// excludedShape is a shape, or a prefill or decode part, that cannot run.
 type excludedShape struct {
 	Cell
 	gridIndex int
@@ -53,12 +53,8 @@ func (s *Scope) validateSpace(ctx context.Context, sp *Space) error {
 		if errs[i] == nil {
 			sp.shapes = append(sp.shapes, shape)
 		} else {
-			sp.excludedShapes = append(sp.excludedShapes, &excludedShape{
-				shape.Cell,
-				shape.gridIndex,
-				shape.labels,
-				errs[i],
-			})
+			sp.excludedShapes = append(sp.excludedShapes,
+				&excludedShape{shape.Cell, shape.gridIndex, shape.labels, errs[i]})
 		}
 	}
 
@@ -102,7 +98,7 @@ func (sp *Space) emptySpaceError(checkErrs []error) error {
 	return nil
 }
 
-// concernsTraffic reports whether an error is one of the traffic, which no other GPU or layout would mend.
+// concernsTraffic reports whether an error is caused by the traffic, so that no other GPU or layout would avoid it.
 func concernsTraffic(err error) bool {
 	problem, isProblem := errors.AsType[*keys.Problem](err)
 	return errors.Is(err, errBeyondContext) || (isProblem && keys.Within(problem.Key, "arrival"))
@@ -136,8 +132,8 @@ func checkPrices(shapes []*Shape, hasPrices bool) error {
 	return nil
 }
 
-// Exclusions counts the excluded shapes by their reasons, in the order of the axes. Each reason
-// has the numbers of its first shape.
+// Exclusions counts the excluded shapes by their reasons, in the order of the axes. Reasons that differ only in their
+// numbers are merged, and keep the text of the first shape.
 func (sp *Space) Exclusions() []study.Exclusion {
 	list := []study.Exclusion{}
 	groups := GroupBy(sp.excludedShapes, func(e *excludedShape) string {
@@ -211,9 +207,7 @@ func (sp *Space) contextFinding() (findings metrics.Findings) {
 		longest := sp.scope.Traffic.longestCall
 		findings.Add("unused_context",
 			"%d of %d configurations would not start with so long a context, although the longest request has only %d tokens: %s.",
-			n,
-			len(sp.shapes)+len(sp.excludedShapes),
-			longest,
+			n, len(sp.shapes)+len(sp.excludedShapes), longest,
 			advice.On("engine.max_model_len", "set engine.max_model_len=%d to search them too", longest).To(longest))
 	}
 	return findings

@@ -45,22 +45,23 @@ func (s *Scope) HeldValues(best, single *Shape) Labels {
 	return heldValues
 }
 
-// HasHeldValues reports whether a shape has the held router and settings of the engine, except on one axis.
+// HasHeldValues reports whether a shape has the held router and engine settings. It ignores exceptAxis, which may be
+// "".
 func (s *Scope) HasHeldValues(shape *Shape, heldValues Labels, exceptAxis string) bool {
 	hasRouter := exceptAxis == tunable.Router || shape.labels[tunable.Router] == heldValues[tunable.Router]
 	return hasRouter && s.hasHeldEngine(shape, heldValues, exceptAxis)
 }
 
-// hasHeldEngine reports whether a shape has the held value on every engine axis except one. That always holds for
-// a pair, whose engine axes are not varied.
+// hasHeldEngine reports whether a shape has the held value on every engine axis other than exceptAxis. It is always
+// true for a pair, whose engine axes are not varied.
 func (s *Scope) hasHeldEngine(shape *Shape, heldValues Labels, exceptAxis string) bool {
 	return shape.Kind == PairedPools || !slices.ContainsFunc(engineKeys(s.Fixed), func(key string) bool {
 		return key != exceptAxis && !shape.Has(key, heldValues[key]) && shape.perRankValues[key] != heldValues[key]
 	})
 }
 
-// WithLevers lists the shapes of a short search that adds some levers to those that a fleet has already. They
-// have the held values, but those of a cell for which mayLead holds have all values of the engine axes.
+// WithLevers lists the shapes of a short search that adds levers to a fleet's current ones. The shapes have the held
+// values, except that the engine axes keep all their values in the cells for which mayLead is true.
 func (sp *Space) WithLevers(
 	ctx context.Context, current, added []string, heldValues Labels, mayLead func(Cell) bool,
 ) (*Space, error) {

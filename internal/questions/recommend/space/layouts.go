@@ -21,16 +21,16 @@ type parallelLayout struct {
 	tp, dp, ep, pp, dcp   int
 	deepEP, noPrefixCache bool // see [layoutSearch.withOverrides]
 	eagerPrefill          bool // likewise
-	noRedundantExperts    bool // it drops the redundant experts of the user's server
+	noRedundantExperts    bool // drops the redundant experts of the user's server
 }
 
 const redundantKey = "latency.experts.redundant"
 
-// label names a layout. On the axis of tensor parallelism, that size is a bare number.
+// label names a layout, as in "TP4 EP4". On the axis of tensor parallelism, the TP size is a bare number.
 func (l parallelLayout) label(axis string) string {
 	label := fmt.Sprint("TP", l.tp)
 	switch {
-	case axis == tunable.TensorParallel: // the other sizes of experts and attention are the user's
+	case axis == tunable.TensorParallel: // the EP and DP sizes are not searched
 		label = fmt.Sprint(l.tp)
 		l.ep = 0
 	case l.dp > 1 && l.tp == 1:
@@ -86,15 +86,15 @@ func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
 // layoutSearch finds the layouts of one pool.
 type layoutSearch struct {
 	scope         *Scope
-	poolConfig    *config.Base // in which the common keys describe that pool
+	poolConfig    *config.Base // its common keys describe the pool
 	role          metrics.Pool
-	section       string // with the pool's own keys
+	section       string // the section with the pool's own keys
 	isFixed       func(key string) bool
 	variesExperts bool // the model has experts, and the user has left their layout open
 }
 
-// layoutGrid returns the axis of the layouts for the pool with a role, or nil if there is no choice. Only
-// the roofline predicts their times.
+// layoutGrid returns the axis of the layouts for the pool with a role, or nil if there is no choice. It also returns
+// nil without the roofline model, since no other latency model predicts the times of other layouts.
 func (s *Scope) layoutGrid(b *config.Base, role metrics.Pool) sweep.Grid {
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
 	if err != nil || !IsRoofline(b) {
@@ -146,8 +146,9 @@ func (s *layoutSearch) startUpOf(l parallelLayout) *startUpResult {
 	return s.scope.cachedStartUp(b, s.role)
 }
 
-// withinNode returns the layouts of 1, 2, 4 and 8 GPUs with tensor parallelism. A model with experts also gets
-// each with expert parallelism, and with data-parallel attention beside that.
+// withinNode returns TP1, TP2, TP4 and TP8, or only the TP size that the user has fixed. With variesExperts, each size
+// also comes with expert parallelism, and, unless TP or DP is fixed, with expert parallelism and data-parallel
+// attention.
 func (s *layoutSearch) withinNode() (layouts []parallelLayout) {
 	e := &s.poolConfig.Written().Engine
 	sizes, dp := []int{1, 2, 4, 8}, 1
@@ -210,7 +211,7 @@ func (s *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 		layouts[i].ep = 1
 	}
 
-	gpu, _ := s.poolConfig.Loader().GPU(s.poolConfig.Written().Latency.GPU) // an unknown one has no domain
+	gpu, _ := s.poolConfig.Loader().GPU(s.poolConfig.Written().Latency.GPU) // an unknown GPU has no NVLink domain
 	for _, n := range []int{16, 32, 64} {
 		if (needsSeveralNodes && n <= 32) || n <= gpu.Domain {
 			layouts = append(layouts, parallelLayout{tp: 1, dp: n, ep: n})
@@ -219,9 +220,9 @@ func (s *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 	return layouts
 }
 
-// withContextParallelism adds layouts with decode context parallelism (DCP). If the GPUs of a layout would hold
-// copies of the KV cache, it is followed by the same layout with the largest DCP size. In a prefill pool
-// that enlarges the prefix cache.
+// withContextParallelism adds layouts with decode context parallelism (DCP). Each layout whose GPUs would hold
+// duplicates of the KV cache is followed by a variant with the largest DCP size. In a prefill pool, DCP enlarges the
+// prefix cache.
 func (s *layoutSearch) withContextParallelism(plain []parallelLayout) (list []parallelLayout) {
 	if s.isFixed(deploy.DCPKey) {
 		return plain

@@ -31,18 +31,19 @@ type leverInput struct {
 	gpu     hardware.GPU
 	model   *work.Deployment
 	traffic *Traffic
-	// setsSequences reports that the user has limited the sequences of a pass.
+	// setsSequences reports that the user has set max_num_seqs.
 	setsSequences bool
 	// isAdmitted reports that the user has asked for the lever.
 	isAdmitted bool
 }
 
 const (
-	// hostRatio is the host cache as a multiple of that on the GPUs: the default of SGLang's --hicache-ratio.
+	// hostRatio is the size of the host cache relative to the GPU cache: the default of SGLang's --hicache-ratio.
 	hostRatio = 2
-	// storeGiB is what each GPU adds to a store. Eight of them take a little over half of a usual node's 2 TB.
+	// storeGiB is the host memory that each GPU adds to a store. Eight GPUs take a little over half of a usual node's 2
+	// TB.
 	storeGiB = 140
-	// draftingSequences replaces the 48 requests at which SGLang stops if it has drafts and is told nothing else.
+	// draftingSequences replaces SGLang's default limit of 48 running requests under speculative decoding.
 	draftingSequences = 256
 )
 
@@ -61,14 +62,12 @@ var levers = []*leverRule{
 }
 
 func leversNamed(names []string) []*leverRule {
-	return slices.DeleteFunc(slices.Clone(levers), func(l *leverRule) bool {
-		return !slices.Contains(names, l.Name)
-	})
+	return slices.DeleteFunc(slices.Clone(levers), func(l *leverRule) bool { return !slices.Contains(names, l.Name) })
 }
 
-// quantizeWeights returns the assignment of a smaller format for the weights. It applies if most weights now have at
-// least so many bytes, and if the GPU's peak rate in that format is not 0. If the user asks for it, it also applies
-// where the engine only stores the weights in that format.
+// quantizeWeights returns the assignment of a smaller format for the weights. The lever applies if most weights now
+// take at least minCurrentBytes each, and peakRate, the GPU's compute rate in the new format, is not 0. If the user has
+// asked for the lever, weight-only quantization is enough.
 func (in *leverInput) quantizeWeights(format string, minCurrentBytes, peakRate float64) ([]keys.Assignment, string) {
 	mainFormat := in.model.Weights[arch.MLP]
 	if in.model.Model.MoE() {
@@ -85,8 +84,8 @@ func (in *leverInput) quantizeWeights(format string, minCurrentBytes, peakRate f
 	return []keys.Assignment{Assign(tunable.Weights, format)}, ""
 }
 
-// convertsWeights reports whether the engine runs FP8 and NVFP4 weights without their matrix units. vLLM does
-// so from Turing on (0.35, get_min_capability of Fp8Config and ModelOptNvFp4Config).
+// convertsWeights reports whether the engine runs FP8 and NVFP4 weights on a GPU that has no matrix units for them.
+// vLLM does so from Turing on (0.35, get_min_capability of Fp8Config and ModelOptNvFp4Config).
 func (in *leverInput) convertsWeights() bool {
 	return in.config.Engine.Backend == "vllm" &&
 		slices.Contains([]string{"turing", "ampere", "ada", "hopper"}, in.gpu.Generation)
@@ -102,7 +101,7 @@ func (in *leverInput) quantizeKVCache() ([]keys.Assignment, string) {
 	return []keys.Assignment{Assign(tunable.KVCache, "fp8")}, ""
 }
 
-// enableMTP turns on multi-token prediction with two drafts, for a model that brings those layers.
+// enableMTP turns on multi-token prediction with two draft tokens, for a model that has MTP layers.
 func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
 	m := in.model.Model
 	switch {
@@ -116,8 +115,10 @@ func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
 		Assign(tunable.Drafts+".method", tunable.MTP.Name),
 		Assign(tunable.Drafts+".num_speculative_tokens", 2),
 	}
+
+	// A model with linear attention keeps the default limit, because the states of more sequences may not fit.
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
-	if in.config.Engine.Backend == "sglang" && !in.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
+	if in.config.Engine.Backend == "sglang" && !in.setsSequences && !hasStates {
 		assignments = append(assignments, Assign(tunable.MaxNumSeqs, draftingSequences))
 	}
 	return assignments, ""
@@ -205,13 +206,12 @@ func (sp *Space) unusedLeverFindings() (findings metrics.Findings) {
 	return findings
 }
 
-// OpenLevers returns the sets of levers whose savings the answer gives. Each lever that applies and that the user
-// has not admitted is a set by itself. For each GPU type, all those levers together are one more.
+// OpenLevers returns the sets of levers whose savings the answer gives. Each lever that applies and that the user has
+// not admitted is a set by itself. For each GPU type, the combination of these levers is a further set.
 func (s *Scope) OpenLevers() (sets [][]string) {
 	var combinedSets [][]string
-	for _, gpu := range gridPoints(slices.DeleteFunc(s.UserAxes(), func(a keys.Axis) bool {
-		return a.Name != tunable.GPU
-	})) {
+	for _, gpu := range gridPoints(slices.DeleteFunc(s.UserAxes(),
+		func(a keys.Axis) bool { return a.Name != tunable.GPU })) {
 		b, _ := s.Fixed.With(gpu.assignments...) // the axes have been checked
 		var combined []string
 		for _, l := range levers {
@@ -220,9 +220,7 @@ func (s *Scope) OpenLevers() (sets [][]string) {
 
 				// Of two levers with the same key, the later one goes into the combined set.
 				combined = append(
-					slices.DeleteFunc(combined, func(name string) bool {
-						return tunable.LeverNamed(name).Key == l.Key
-					}),
+					slices.DeleteFunc(combined, func(name string) bool { return tunable.LeverNamed(name).Key == l.Key }),
 					l.Name,
 				)
 			}

@@ -41,8 +41,8 @@ func OfKind(shapes []*Shape, k Kind) []*Shape {
 	return lists.Filter(shapes, func(shape *Shape) bool { return shape.Kind == k })
 }
 
-// HasUsualRouter reports whether some shapes include one that can stand for those with other routers, as
-// [Candidate.IsRedundant] needs.
+// HasUsualRouter reports whether any of the shapes has the usual router. Only then may a search skip the candidates for
+// which [Candidate.IsRedundant] is true.
 func HasUsualRouter(shapes []*Shape) bool {
 	return slices.ContainsFunc(shapes, func(shape *Shape) bool { return !shape.hasOtherRouter })
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // HasOneClient reports whether the fleet is sized for one call at a time. Nothing then queues or delays that call, so
-// prefill and decode pools gain nothing. A frontier has no SLO, and sets its loads itself.
+// prefill and decode pools gain nothing. It is false for a frontier, which has no SLO and sets its own loads.
 func (s *Scope) HasOneClient() bool {
 	c := s.Base.Written()
 	a := &c.Arrival
@@ -19,8 +19,8 @@ func (s *Scope) HasOneClient() bool {
 }
 
 // trimForOneClient leaves out what cannot help one client whose prompts share no prefix: further instances, other
-// routers, and token budgets below the engine's default. These stay if the default would not start, and in
-// a pipeline, whose stages overlap the chunks of a prompt.
+// routers, and token budgets below the engine's default. The smaller budgets stay if the server would not start with
+// the default, and under pipeline parallelism, whose stages overlap the chunks of a prompt.
 func (sp *Space) trimForOneClient() {
 	if !sp.scope.HasOneClient() || sp.scope.Traffic.sharesPrefixes {
 		return
@@ -42,5 +42,6 @@ func (sp *Space) trimForOneClient() {
 	})
 }
 
-// HasIdleInstances reports whether a pool has several instances, although one serves its only client as well.
+// HasIdleInstances reports whether a pool has several instances, although one instance would serve the only client
+// equally well.
 func (c Candidate) HasIdleInstances() bool { return c.hasOneClient && slices.Max(c.Counts) > 1 }

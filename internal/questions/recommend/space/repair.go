@@ -27,12 +27,11 @@ import (
 
 // startUpResult says whether the servers of a configuration start and hold the longest call.
 type startUpResult struct {
-	plan    *run.Plan // with the repairs; it may be there even with an error
+	plan    *run.Plan // includes the repairs; may be set even if err is
 	repairs []study.Repair
-	err     error // why they do not
+	err     error // why the servers do not start or hold that call
 }
 
-// poolWithRole returns the pool of the plan that has a role.
 func (r *startUpResult) poolWithRole(role metrics.Pool) *run.Pool {
 	return &r.plan.Pools[OneIf(role == metrics.DecodePool)]
 }
@@ -58,9 +57,7 @@ func (s *Scope) cachedStartUp(b *config.Base, role metrics.Pool) *startUpResult 
 	var key strings.Builder
 	fmt.Fprintln(&key, role)
 	for _, l := range b.Leaves() {
-		if !keys.Within(l.Path, "arrival") &&
-			!keys.Within(l.Path, "limits") &&
-			l.Path != tunable.Instances {
+		if !keys.Within(l.Path, "arrival") && !keys.Within(l.Path, "limits") && l.Path != tunable.Instances {
 			fmt.Fprintf(&key, "%s=%s\n", l.Path, l.Value)
 		}
 	}
@@ -116,8 +113,8 @@ func Repairs(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid) 
 	return s.startWithRepairs(s.Fixed, metrics.Aggregated).repairs
 }
 
-// StartingFits returns the fits with which the servers of a sweep also start and hold its longest call, after any
-// [Repairs]. If the smaller weights of a fit do not start, it tries int4.
+// StartingFits filters settings that make a model fit in memory. It keeps those with which the servers of a sweep also
+// start and hold the longest call, after any [Repairs]. If a weight format does not start, it tries int4 instead.
 func StartingFits(
 	trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid, fits []study.Fit,
 ) (starting []study.Fit) {
@@ -151,7 +148,8 @@ func LongestCall(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Gr
 	return s.Traffic.longestCall
 }
 
-// scopeOfSweep returns the only fleet of a sweep with its traffic, or nil.
+// scopeOfSweep returns a scope with the fleet and the traffic of a sweep. It returns nil if the sweep varies more than
+// the load, or if its configuration or trace cannot be read.
 func scopeOfSweep(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.Grid) *Scope {
 	if g.Searches() {
 		g = g.At(1)
@@ -163,7 +161,8 @@ func scopeOfSweep(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.G
 	}
 	t := trialBuilder.Trace(b)
 
-	// The trial builder has sampled this traffic without the load, on which the spread of its lengths depends.
+	// Assumed traffic is sampled again: the spread of its lengths depends on the load, which the trial builder's sample
+	// lacked.
 	if t.Header().Format == frommeans.Format {
 		t, err = b.OpenTrace()
 	}
@@ -185,7 +184,8 @@ func setsAnywhere(b *config.Base, key string) bool {
 	})
 }
 
-// startWithLimits resolves a configuration with limits on the sequences and the context. A limit of 0 stays as it is.
+// startWithLimits resolves a configuration with new values for max_num_seqs and max_model_len, and checks that it can
+// serve the trace. A value of 0 leaves its key unchanged.
 func (s *Scope) startWithLimits(b *config.Base, role metrics.Pool, sequences, context int) *startUpResult {
 	result := &startUpResult{}
 	if sequences > 0 {
@@ -211,7 +211,6 @@ func (s *Scope) startWithLimits(b *config.Base, role metrics.Pool, sequences, co
 	return result
 }
 
-// repairAssignments returns the assignments of repairs for the pool of a section.
 func repairAssignments(section string, repairs []study.Repair) (list []keys.Assignment) {
 	for _, r := range repairs {
 		list = append(list, Assign(tunable.PoolKey(section, r.Key), r.Value))
@@ -227,7 +226,7 @@ func withoutTotalInstances(b *config.Base) *config.Base {
 	return b
 }
 
-// mirroredPair returns a pair whose two pools both have the servers of one pool of b, described by the common keys.
+// mirroredPair returns a pair in which both pools have the settings of the pool in section, moved to the common keys.
 // That pool can then be resolved before it has a partner, and still has the buffers of its KV connector.
 func mirroredPair(b *config.Base, section string) *config.Base {
 	assignments := []keys.Assignment{
@@ -235,20 +234,24 @@ func mirroredPair(b *config.Base, section string) *config.Base {
 		Assign(tunable.PoolKey(DecodeSection, tunable.Instances), 1),
 	}
 	chunkKey, _ := tunable.TokenBudget("sglang")
-	if section == DecodeSection { // it may lack the prefix cache that the tiers need
+	if section == DecodeSection { // a decode pool may lack the prefix cache that the tiers need
 		b = b.Without("cluster.cache")
 	}
 
 	for _, l := range b.Leaves() {
+		// A decode server accepts any chunk size but a prefill server does not, so that key is mirrored from a decode
+		// pool only if the user has chosen it.
 		switch key, within := strings.CutPrefix(l.Path, section+"."); {
-		case within && section == DecodeSection && key == chunkKey && !b.Fixes(l.Path): // only a decode server takes any value
+		case within && section == DecodeSection && key == chunkKey && !b.Fixes(l.Path):
 		case within && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")):
 			assignments = append(assignments, keys.Assign("the search", key, string(l.Value)))
 		case within && key == "usd_per_gpu_hour":
 			assignments = append(assignments, keys.Assign("the search", "cluster."+key, string(l.Value)))
 		}
 	}
-	b, _ = b.Without(PrefillSection, DecodeSection, tunable.Instances).With(assignments...) // they were valid in the section
+
+	// The assignments were valid in the section, so With cannot fail.
+	b, _ = b.Without(PrefillSection, DecodeSection, tunable.Instances).With(assignments...)
 	return b
 }
 
@@ -256,8 +259,8 @@ func mirroredPair(b *config.Base, section string) *config.Base {
 // [Scope.launchAssignments] extends it.
 func excludesShape(r deploy.Refusal) bool { return r.Kind != deploy.BeyondContext }
 
-// checkCanServe returns why a real fleet of a plan's pools could not serve the trace. With the role of a pool, it
-// looks only at that one.
+// checkCanServe returns an error if real servers with a plan's settings could not serve the trace. If role is prefill
+// or decode, it checks only the pools with that role.
 func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 	for i := range plan.Pools {
 		pool := &plan.Pools[i]
@@ -293,9 +296,7 @@ func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 
 		if refusals := pool.Refusals(); slices.ContainsFunc(refusals, excludesShape) {
 			first := slices.IndexFunc(refusals, excludesShape)
-			shorter, err := pool.With(func(e *engine.Settings, _ *latency.Settings) {
-				e.MaxModelLen = &longestCall
-			})
+			shorter, err := pool.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longestCall })
 			fitsShorterContext := err == nil && !slices.ContainsFunc(shorter.Refusals(), excludesShape)
 			return &tooSmallError{
 				kind:               pool.Name + refusals[first].Rule,

@@ -20,7 +20,7 @@ type Row struct {
 	countColumns []string // the columns with its pools' instances
 }
 
-// RowOf returns the row of a candidate's trial. more holds its values in further columns, and may be nil.
+// RowOf returns the row of a candidate's trial. extraLabels holds the values of further columns, and may be nil.
 func (c Candidate) RowOf(trial study.Row, extraLabels Labels) Row {
 	r := Row{Row: trial, shapeIndex: c.gridIndex, labels: maps.Clone(c.labels)}
 	maps.Copy(r.labels, extraLabels)
@@ -51,7 +51,7 @@ func SortRows(rows []Row) {
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.shapeIndex, b.shapeIndex) })
 }
 
-// Results returns the table of some rows. Its columns are the axes, the instances of each pool, and then more.
+// Results returns the table of some rows. Its columns are the axes, the instances of each pool, and extraColumns.
 func (sp *Space) Results(rows []Row, extraColumns ...string) study.Results {
 	columns := sp.axes.Names()
 	for _, r := range rows {

@@ -17,20 +17,22 @@ import (
 // Constraints say which fleets the user allows.
 type Constraints struct {
 	Base   *config.Base
-	GPUs   []string   // the values of the first axis; nil: the GPU of Base
-	Axes   sweep.Grid // the further axes; nil: the default ones
-	Also   sweep.Grid // axes beside those
-	Levers []string   // the names of those that may win
+	GPUs   []string   // the values of the first axis, or nil for the GPU of Base
+	Axes   sweep.Grid // the further axes, or nil for the default ones
+	Also   sweep.Grid // axes that are searched in addition
+	Levers []string   // the names of the levers that the winner may use
 	// Borders are prompt lengths at which to try two buckets. AutoBorders takes them from the trace.
 	Borders     []int
 	AutoBorders bool
 	MaxGPUs     int
 }
 
-// Scope holds what decides which shapes exist: the user's constraints and the traffic. One scope gives
-// several spaces, such as that of the answer and one for each lever that is priced. It never changes.
+// Scope holds what decides which shapes exist: the user's constraints and the traffic. It never changes. One scope
+// gives several spaces: one for the answer, and others such as one for each lever whose saving is computed.
 type Scope struct {
 	Constraints
+
+	// Lab builds and runs the trials.
 	Lab              *sweep.TrialBuilder
 	Fixed            *config.Base // Base without scaling and faults
 	Traffic          *Traffic
@@ -100,7 +102,8 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 
 	g = append(g, s.Axes...)
 	for _, axis := range s.Also {
-		// --also adds to the values of a default axis. The empty value stands for the default ones.
+		// --also adds to the values of a default axis. The empty value sets nothing, so the default values are searched
+		// too.
 		if s.Axes == nil &&
 			slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) {
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
@@ -118,7 +121,6 @@ func (s *Scope) IsOwnAxis(name string) bool {
 
 var scalingOrFaultsPattern = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
 
-// withoutScalingAndFaults returns a configuration without scaling and faults.
 func withoutScalingAndFaults(b *config.Base) *config.Base {
 	return b.Without(append(scalingAndFaultPaths(b), "cluster.scaling", "cluster.faults")...)
 }
@@ -135,7 +137,7 @@ func scalingAndFaultPaths(b *config.Base) (paths []string) {
 	return paths
 }
 
-// RemovedChanges names the scaling and the faults that the user gave, since no candidate has them.
+// RemovedChanges warns that the user's autoscaling and faults have no effect, since no candidate has them.
 func (s *Scope) RemovedChanges() (findings metrics.Findings) {
 	for _, path := range scalingAndFaultPaths(s.Base) {
 		if path == "cluster.scaling" && s.hasOnlyUnsimulatedScaling() { // today's deployment has its own warning
@@ -156,8 +158,8 @@ func (s *Scope) RemovedChanges() (findings metrics.Findings) {
 	return findings
 }
 
-// hasOnlyUnsimulatedScaling reports whether all keys of cluster.scaling stand for a deployment's autoscaler that its
-// run would not have.
+// hasOnlyUnsimulatedScaling reports whether all keys of cluster.scaling come from an autoscaler in the deployment's
+// files that even the run of today's deployment does not simulate.
 func (s *Scope) hasOnlyUnsimulatedScaling() bool {
 	today, err := s.AsDeployed()
 	if err != nil || s.Base.Deployment() == nil {
@@ -171,5 +173,5 @@ func (s *Scope) hasOnlyUnsimulatedScaling() bool {
 // HasBorders reports whether fleets with two buckets are tried, as --borders asks.
 func (s *Scope) HasBorders() bool { return s.bucketAxisValues != nil }
 
-// Border returns the border that a value of the axis of pools stands for, or nil.
+// Border returns the bucket border for a label of [PoolsAxis], or nil.
 func (s *Scope) Border(label string) *study.Border { return s.bordersByLabel[label] }

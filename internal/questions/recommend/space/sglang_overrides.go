@@ -31,10 +31,11 @@ func (s *Scope) medianPromptCapacity(p *run.Pool) float64 {
 	return float64(p.Longest()) / float64(max(1, s.Traffic.PromptQuantile(0.5)))
 }
 
-// withSmallerGraphs returns the start with a limit on the sequences that frees memory at no loss, or nil. SGLang
-// reserves memory for CUDA graphs of 512 requests on each data-parallel rank, unless it has a lower limit
-// (arg_groups/memory_hook.py). The limit is the smallest that the cache cannot exceed at the median prompt. If the
-// cache exceeds them all, it is the largest, provided that the cache of the plain start holds fewer requests.
+// withSmallerGraphs returns a start-up result with a max_num_seqs that frees memory at no loss, or nil. SGLang reserves
+// memory for CUDA graphs of 512 requests on each data-parallel rank, unless it has a lower limit
+// (arg_groups/memory_hook.py). The limit is the smallest power of two from 32 to 256 that covers the median-length
+// prompts that fit in the KV cache. If more than 256 fit, the limit is 256, provided that fewer fit in plain, the
+// result without a limit.
 func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *startUpResult) *startUpResult {
 	const minSequences, maxSequences = 32, 256
 	e := &b.Written().Engine
@@ -108,7 +109,6 @@ func (s *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 	return layouts
 }
 
-// startsAndSatisfies reports whether the servers of a layout start, and have a property.
 func (s *layoutSearch) startsAndSatisfies(l parallelLayout, has func(*run.Pool) bool) bool {
 	result := s.startUpOf(l)
 	return result.err == nil && has(result.poolWithRole(s.role))
@@ -139,8 +139,8 @@ func (s *Scope) dropsPrefixCaching(shape *Shape) bool {
 // DropsPrefixCaching reports whether the search has turned off the shape's prefix caching.
 func (s *Shape) DropsPrefixCaching() bool { return s.noPrefixCache }
 
-// withPrefixCaching returns the shapes that must fail at the cost of one that drops prefix caching, before that
-// may win. They have its GPU and its router, and the most similar come first.
+// withPrefixCaching returns nil unless best drops prefix caching. It then lists the shapes with prefix caching that
+// must fail at the same cost before best may win. They have the same cell and router, and the most similar come first.
 func (sp *Space) withPrefixCaching(best *Shape) []*Shape {
 	if !best.DropsPrefixCaching() {
 		return nil
@@ -150,9 +150,7 @@ func (sp *Space) withPrefixCaching(best *Shape) []*Shape {
 			!shape.DropsPrefixCaching() &&
 			shape.Has(tunable.Router, best.labels[tunable.Router])
 	})
-	slices.SortStableFunc(list, func(a, b *Shape) int {
-		return a.Differences(best) - b.Differences(best)
-	})
+	slices.SortStableFunc(list, func(a, b *Shape) int { return a.Differences(best) - b.Differences(best) })
 	return list
 }
 

@@ -39,27 +39,26 @@ type Shape struct {
 	aliases        []Labels // labels of the equal shapes that were left out
 	perRankValues  Labels   // its values on the engine axes, for one rank
 	numChangedAxes int      // the axes on which it differs from today's servers
-	numTunedAxes   int      // the engine axes on which it leaves the engine's default
+	numTunedAxes   int      // the engine axes on which it differs from the engine's default
 	levers         []string
-	pools          []*run.Pool // they say what an instance runs and costs
+	pools          []*run.Pool // see [Shape.Pools]
 	repairs        []study.Repair
 	parts          [2]*Part // the prefill and decode pools of a pair
 
 	// resolveConfig does its work once, when a trial first needs the result, because most pairs are never tried.
 	resolveConfig func() (*shapeConfig, error)
 
-	// hasOtherRouter marks a shape that differs from another only in its router. Where nothing is routed, the
-	// other one stands for it.
+	// hasOtherRouter marks a shape that differs only in its router from a shape with the usual router. If there is
+	// nothing to route, only that other shape needs a trial.
 	hasOtherRouter bool
 	// hasRandomRouter marks a router that picks at random, which rarely beats one that knows the loads.
 	hasRandomRouter bool
 	hasOneClient    bool // see [Space.trimForOneClient]
 	noPrefixCache   bool // see [Shape.DropsPrefixCaching]
-	// The methods of these names explain them.
+	// See [Shape.IsInitial], [Shape.IsMeasured], [Shape.IsAdvisory] and [Shape.IsAuxiliary].
 	isInitial, isMeasured, isAdvisory, isAuxiliary bool
 }
 
-// shapeConfig is the configuration of a shape.
 type shapeConfig struct {
 	base     *config.Base
 	sections []string // the section of each pool's own keys
@@ -74,7 +73,7 @@ type Part struct {
 	common  *commonPoint
 	pool    *run.Pool
 	repairs []study.Repair
-	// These are as for a shape.
+	// These mean the same as in [Shape].
 	isInitial, hasOtherRouter bool
 }
 
@@ -89,7 +88,7 @@ type commonPoint struct {
 // Labels returns the shape's value on each axis that applies to it.
 func (s *Shape) Labels() Labels { return s.labels }
 
-// Pools returns the resolved pools, which say what an instance runs and costs. Their sizes mean nothing.
+// Pools returns the resolved pools, which say what an instance runs and costs. Their instance counts are meaningless.
 func (s *Shape) Pools() []*run.Pool { return s.pools }
 
 // Levers returns the names of the shape's levers.
@@ -116,8 +115,7 @@ func (s *Shape) IsAuxiliary() bool { return s.isAuxiliary }
 
 // Has reports whether a shape has a value of an axis.
 func (s *Shape) Has(axis, label string) bool {
-	return s.labels[axis] == label ||
-		slices.ContainsFunc(s.aliases, func(l Labels) bool { return l[axis] == label })
+	return s.labels[axis] == label || slices.ContainsFunc(s.aliases, func(l Labels) bool { return l[axis] == label })
 }
 
 // Differences counts the axes of another shape on which this one has a different value.
@@ -206,7 +204,7 @@ func gpuOf(pools []*run.Pool) string {
 	return strings.Join(names, " + ")
 }
 
-// CanRun reports whether the shape's configuration resolves. That of a pair is not checked before.
+// CanRun reports whether the shape's configuration resolves. A pair is listed without this check.
 func (s *Shape) CanRun() bool {
 	_, err := s.resolveConfig()
 	return err == nil

@@ -60,14 +60,15 @@ func (sp *Space) ShapesWith(axis, label string) []*Shape {
 	return lists.Filter(sp.advisoryShapes, has)
 }
 
-// Beside returns the shapes in the gaps that differ from another only by having a value of an axis.
+// Beside returns the gap shapes that equal the given shape once its value on axis is replaced by label.
 func (sp *Space) Beside(other *Shape, axis, label string) []*Shape {
 	return lists.Filter(sp.gapShapes(), func(shape *Shape) bool {
 		return shape.Cell == other.Cell && maps.Equal(shape.labels, other.labels.withLabel(axis, label))
 	})
 }
 
-// Counterpart returns the shape that equals one of another space, or nil.
+// Counterpart takes a shape of another space, and returns the shape of this space with the same cell and labels, or
+// nil.
 func (sp *Space) Counterpart(other *Shape) *Shape {
 	for _, shape := range slices.Concat(sp.shapes, sp.gapShapes()) {
 		if shape.Cell == other.Cell && maps.Equal(shape.labels, other.labels) {
@@ -83,9 +84,7 @@ func (sp *Space) Cells() (list []Cell) {
 	for _, shape := range sp.shapes {
 		entries = append(entries, &excludedShape{Cell: shape.Cell, gridIndex: shape.gridIndex})
 	}
-	slices.SortStableFunc(entries, func(a, b *excludedShape) int {
-		return cmp.Compare(a.gridIndex, b.gridIndex)
-	})
+	slices.SortStableFunc(entries, func(a, b *excludedShape) int { return cmp.Compare(a.gridIndex, b.gridIndex) })
 	for _, e := range entries {
 		list = lists.AppendMissing(list, e.Cell)
 	}
@@ -97,7 +96,8 @@ func (sp *Space) Varies(key string) bool {
 	return slices.ContainsFunc(sp.variedKeys, func(varied string) bool { return keys.Within(key, varied) })
 }
 
-// Findings names what the user gave and no shape uses, and what the times of the shapes only assume.
+// Findings warns of a context limit that needlessly excludes shapes, of a correction that was not measured for some
+// shapes, and of admitted levers that no shape uses.
 func (sp *Space) Findings() metrics.Findings {
 	return slices.Concat(sp.contextFinding(), sp.correctionFindings(), sp.unusedLeverFindings())
 }

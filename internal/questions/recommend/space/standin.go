@@ -17,15 +17,16 @@ const (
 	Decode  = 1
 )
 
-// A stand-in takes the place of one pool of a pair, so that the other can be sized alone. It is so much
-// faster than a real pool, and has at least so many instances.
+// A stand-in takes the place of one pool of a pair, so that the other can be sized alone. It is standInSpeedup times as
+// fast as a real pool, and has at least standInInstances instances.
 const (
 	standInSpeedup   = 1000
 	standInInstances = 4
 )
 
-// Isolate returns an auxiliary shape for each part that some pairs have in one pool. It runs beside a
-// stand-in for the other pool. decodePool is the decode pool that was found alone, or nil.
+// Isolate returns an auxiliary shape for each distinct part that the pairs have in pool, which is [Prefill] or
+// [Decode]. Each shape runs beside a stand-in for the other pool. decodePool is the result of sizing the decode pool
+// alone, or nil.
 func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (isolated []*Shape) {
 	for _, group := range GroupBy(pairs, func(shape *Shape) *Part { return shape.parts[pool] }) {
 		part := group[0].parts[pool]
@@ -67,9 +68,7 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 	}
 
 	pairs = slices.Clone(pairs)
-	slices.SortStableFunc(pairs, func(a, b *Shape) int {
-		return slices.Compare(partnerScore(b), partnerScore(a))
-	})
+	slices.SortStableFunc(pairs, func(a, b *Shape) int { return slices.Compare(partnerScore(b), partnerScore(a)) })
 	i := slices.IndexFunc(pairs, func(shape *Shape) bool {
 		cfg, err = shape.resolveConfig()
 		return err == nil
@@ -78,12 +77,11 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 		return nil, err
 	}
 
-	poolGPUs, partnerGPUs :=
-		int(pairs[i].pools[pool].GPUs()),
-		int(pairs[i].pools[otherPool].GPUs())
+	poolGPUs, partnerGPUs := int(pairs[i].pools[pool].GPUs()), int(pairs[i].pools[otherPool].GPUs())
 	isolated := &shapeConfig{sections: cfg.sections, sectionCounts: func(n []int) []int {
+		// The stand-in grows with the pool, so that its network cards do not become the bottleneck.
 		counts := []int{n[0], n[0]}
-		counts[otherPool] = max(standInInstances, n[0]*poolGPUs/partnerGPUs) // its network cards must not hold the pool back
+		counts[otherPool] = max(standInInstances, n[0]*poolGPUs/partnerGPUs)
 		if keepsAnswers {
 			counts[otherPool] = (2*decodePool.NumGPUs() + partnerGPUs - 1) / partnerGPUs
 		}

@@ -38,28 +38,23 @@ func (s *Scope) todaysLabels() Labels {
 // differsFromToday reports whether a shape has another value on an axis than today's servers. The value "default" sets
 // nothing, so it is no change.
 func (sp *Space) differsFromToday(shape *Shape, axis string) bool {
-	return sp.todaysLabels[axis] != "" &&
-		!shape.Has(axis, sp.todaysLabels[axis]) &&
-		!shape.Has(axis, DefaultValue)
+	return sp.todaysLabels[axis] != "" && !shape.Has(axis, sp.todaysLabels[axis]) && !shape.Has(axis, DefaultValue)
 }
 
 // Changes counts the axes on which a shape differs from today's servers.
 func (s *Shape) Changes() int { return s.numChangedAxes }
 
-// NearerToToday returns the shapes that differ from one only by having more of today's values, those with the
-// fewest changes first. Before them come those of [Space.withPrefixCaching], which need no servers to be given.
+// NearerToToday returns the shapes that differ from best only by having more of today's values, with the fewest changes
+// first. The list begins with the shapes of [Space.withPrefixCaching], even if the user has described no servers.
 func (sp *Space) NearerToToday(best *Shape) []*Shape {
 	nearer := lists.Filter(sp.shapes, func(shape *Shape) bool {
 		for axis, label := range shape.labels {
-			if !best.Has(axis, label) &&
-				(sp.todaysLabels[axis] == "" || sp.differsFromToday(shape, axis)) {
+			if !best.Has(axis, label) && (sp.todaysLabels[axis] == "" || sp.differsFromToday(shape, axis)) {
 				return false
 			}
 		}
 		return shape.numChangedAxes < best.numChangedAxes
 	})
-	slices.SortStableFunc(nearer, func(a, b *Shape) int {
-		return cmp.Compare(a.numChangedAxes, b.numChangedAxes)
-	})
+	slices.SortStableFunc(nearer, func(a, b *Shape) int { return cmp.Compare(a.numChangedAxes, b.numChangedAxes) })
 	return append(sp.withPrefixCaching(best), nearer...)
 }

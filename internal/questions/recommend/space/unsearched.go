@@ -13,8 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// unsearchedGrid stands for the default axes that the user's have replaced. Each that is not given takes the value
-// that the default search tries first. For the engine's settings and the pools, that is their default.
+// unsearchedGrid gives values to the default axes when the user's own axes replace them. An axis whose key is unset
+// takes the value that the default search tries first, which for the engine's settings and the pools is the default.
+// The router may get several values: see [Scope.openRouters].
 func (s *Scope) unsearchedGrid(b *config.Base) (grid fleetGrid) {
 	switch routers := s.openRouters(b); {
 	case len(routers) > 1:
@@ -34,8 +35,9 @@ func (s *Scope) unsearchedGrid(b *config.Base) (grid fleetGrid) {
 	return grid
 }
 
-// openRouters returns the routers for the user's own axes, or nil if one is given. If prompts share prefixes, only
-// trials show whether cache hits or an even load save more GPUs, so there are several.
+// openRouters returns the routers to combine with the user's own axes, or nil if the user has a router or has chosen
+// one. If prompts share prefixes there are several, because only trials show whether cache hits or an even load save
+// more GPUs.
 func (s *Scope) openRouters(b *config.Base) []keys.Value {
 	if today := s.Base.Fleet(); b.Fixes(tunable.Router) || (today != nil && today.Router != nil) {
 		return nil
@@ -46,7 +48,8 @@ func (s *Scope) openRouters(b *config.Base) []keys.Value {
 	})
 }
 
-// firstLayout returns an axis with the first layout in which a pool starts, if it is too small as it is.
+// firstLayout handles a pool whose configured layout is too small. It returns an axis whose only value is the first
+// layout that starts within --max-gpus. It returns nil if no other layout is needed or found.
 func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
 	role := roleBySection[section]
 	start := func(layout ...keys.Assignment) *startUpResult {
@@ -65,7 +68,7 @@ func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
 	search := deploy.LayoutSearch[keys.Value]{
 		Excused: []deploy.RefusalKind{deploy.BeyondContext}, // see [excludesShape]
 		Resolve: func(v keys.Value) (*deploy.Deployment, error) {
-			result := start(v.Set...) // its context holds the longest call
+			result := start(v.Set...) // also checks that the longest call fits
 			if result.err != nil {
 				return nil, result.err
 			}

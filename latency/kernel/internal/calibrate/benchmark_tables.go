@@ -14,11 +14,11 @@ import (
 // benchmarkTable describes a kernel benchmark table and its row parser.
 type benchmarkTable struct {
 	gpu, file string
-	engine    string // "": vLLM, whose laws hold for all engines without a table
+	engine    string // "" means vLLM, whose laws apply to all engines without a table
 	parseRow  func(r *table.Row) (benchmarkRow, bool)
 }
 
-// benchmarkRow is one benchmark row. otherOps lists other operators that ms includes.
+// benchmarkRow is the measured time of op. otherOps lists further operators that the measurement includes.
 type benchmarkRow struct {
 	op       work.Op
 	family   string
@@ -141,7 +141,6 @@ func parseExpertRow(r *table.Row) (benchmarkRow, bool) {
 	return benchmarkRow{op: o, family: expertFamily(r.Text("kernel_source")), ms: r.Number("latency")}, true
 }
 
-// expertFamily extracts the family from a kernel name.
 func expertFamily(name string) string {
 	for _, family := range []string{"trtllm", "cutlass", "marlin", "triton"} {
 		if strings.Contains(name, family) {

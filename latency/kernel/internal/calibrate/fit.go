@@ -22,7 +22,7 @@ const (
 	fillParam
 )
 
-// applyStep steps a constant on an unbounded scale: logit for efficiencies, which keeps them below 1,
+// applyStep moves a parameter on an unbounded scale: logit for efficiencies, which keeps them below 1,
 // and logarithmic for the others.
 func (p lawParam) applyStep(l *kernel.Law, step float64) {
 	v := [...]*float64{&l.LaunchMs, &l.Compute, &l.Memory, &l.Side, &l.Ramp, &l.Fill}[p]
@@ -49,7 +49,8 @@ const (
 	regularisation = 0.02 // regularises towards the initial values
 )
 
-// fitParams minimises ln(law / time) over the free constants by Gauss-Newton steps.
+// fitParams fits the free parameters by Gauss-Newton steps. It minimises a robust loss of ln(predicted / measured
+// time).
 func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
 	totalSteps := make([]float64, len(free))
 	for range 40 {
@@ -59,7 +60,7 @@ func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
 			gradient[j] += regularisation * totalSteps[j]
 		}
 
-		// The step is shortened so that no constant moves by more than 0.5 on its scale.
+		// The step is shortened so that no parameter moves by more than 0.5 on its scale.
 		steps := linear.Factor(normal).Solve(gradient)
 		maxStep := max(slices.Max(steps), -slices.Min(steps))
 		for j, param := range free {
@@ -76,7 +77,7 @@ func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
 
 // linearise returns the lower half of the normal matrix and the gradient of the loss.
 func (k *kernelSamples) linearise(l *kernel.Law, free []lawParam) (normal [][]float64, gradient []float64) {
-	// Slopes are finite differences, from one copy of the law for each free constant.
+	// Slopes are finite differences, from one copy of the law for each free parameter.
 	const h = 1e-5
 	perturbed := slices.Repeat([]kernel.Law{*l}, len(free))
 	for j, param := range free {

@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// lawKey names a law.
 type lawKey struct {
 	class                       work.Class
 	gpu, format, family, engine string
@@ -41,7 +40,7 @@ func (laws lawList) find(k lawKey) *fittedLaw {
 // needs only a quarter as many.
 const minRows = 60
 
-// addTable fits a law for each kind of kernel in a table.
+// addTable fits a law for each kind of kernel that has enough rows in a table.
 func (laws lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, error) {
 	gpu, err := hardware.Find(t.gpu)
 	if err != nil {
@@ -53,8 +52,7 @@ func (laws lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, e
 		// A module benchmark also times the projections. Subtract what their laws predict.
 		row.totalMs = row.ms
 		for _, o := range row.otherOps {
-			row.ms -= laws.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).
-				Terms(&o, &gpu).Ms()
+			row.ms -= laws.find(lawKey{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).Terms(&o, &gpu).Ms()
 		}
 
 		// Rows above the peak are faulty, and a small remainder is mostly subtraction error.
@@ -77,8 +75,7 @@ func (laws lawList) addTable(t *benchmarkTable, rows []benchmarkRow) (lawList, e
 	})
 	for _, l := range newLaws {
 		l.keepMainBackend()
-		if len(l.rows) >= minRows ||
-			(len(l.rows) >= minRows/4 && laws.find(l.general()) != nil) {
+		if len(l.rows) >= minRows || (len(l.rows) >= minRows/4 && laws.find(l.general()) != nil) {
 			l.Law = laws.fitLaw(l)
 			l.Source = strings.TrimSuffix(path.Base(t.file), ".csv.gz")
 			laws = append(laws, l)
@@ -172,8 +169,8 @@ func (laws lawList) fitLaw(l *fittedLaw) kernel.Law {
 	return constants
 }
 
-// fitFromTwin fits a GPU that differs from twin only in having faster memory. It refits just the
-// memory efficiency, and never lets reads become slower than on twin.
+// fitFromTwin fits a GPU that differs from twin only in having faster memory. It refits just the memory efficiency, and
+// never lets reads become slower than on twin. Prefill attention keeps twin's law.
 func (l *fittedLaw) fitFromTwin(twin *fittedLaw) kernel.Law {
 	constants, bandwidthRatio := twin.Law, twin.kernelSamples.gpu.Bandwidth/l.kernelSamples.gpu.Bandwidth
 	if l.class == work.ContextAttention {

@@ -105,7 +105,7 @@ const messageHeader = `# Constants of collectives (Message in law.go), fitted to
 class,gpu,kernel,ranks,launch_us,efficiency,rows,mape,source
 `
 
-// manualMessages are lines through the published latencies of DeepSeek-V3's shape for 1 to 2,048 tokens.
+// manualMessages holds straight-line fits to the published latencies of DeepSeek-V3's shape for 1 to 2,048 tokens.
 const manualMessages = `dispatch,gb200,nvlink_one_sided,8,16,0.78,,,TensorRT-LLM's blog 18 on one-sided all-to-all
 combine,gb200,nvlink_one_sided,8,28,0.78,,,TensorRT-LLM's blog 18 on one-sided all-to-all
 dispatch,gb200,nvlink_one_sided,32,17,0.71,,,TensorRT-LLM's blog 18 on one-sided all-to-all

@@ -20,7 +20,6 @@ type collectiveTable struct {
 	classifyRow       func(r *table.Row) (work.Class, bool)
 }
 
-// collectiveTables lists the benchmark tables of collectives.
 var collectiveTables = func() (list []collectiveTable) {
 	for _, g := range []struct{ gpu, nccl, custom string }{
 		{"a100-sxm-80", "a100_sxm_nccl_2.27.3", "a100_sxm_vllm_0.14.0"},
@@ -98,16 +97,14 @@ func (t *collectiveTable) fit(folder string) ([]string, error) {
 }
 
 // fitMessage models a collective as a memory-bound kernel with the bandwidth of the link, and returns
-// its line of messages.csv.
+// its line of messages.csv. ok is false if the fitted efficiency is below 0.001.
 func fitMessage(gpu hardware.GPU, k collectiveKey, name, file string, samples []benchmarkRow) (line string, ok bool) {
 	wire := kernelSamples{gpu, samples}
 	wire.gpu.Bandwidth = gpu.Between(k.ranks)
 	law := wire.fitParams(kernel.Law{LaunchMs: 0.01, Memory: 0.5}, launchParam, memoryParam)
-	return fmt.Sprintf("%s,%s,%s,%d,%.3g,%.3f,%d,%.1f,%s", k.class, gpu.Name, name, k.ranks,
-		law.LaunchMs*1e3,
-		law.Memory,
-		len(samples),
-		wire.errors(&law).MAPE,
+	return fmt.Sprintf("%s,%s,%s,%d,%.3g,%.3f,%d,%.1f,%s",
+		k.class, gpu.Name, name, k.ranks,
+		law.LaunchMs*1e3, law.Memory, len(samples), wire.errors(&law).MAPE,
 		strings.TrimSuffix(file, ".csv.gz")), law.Memory >= 1e-3
 }
 

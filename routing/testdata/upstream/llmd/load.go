@@ -60,7 +60,7 @@ func load(profile string, servers []types.NamespacedName) (*scheduling.Scheduler
 	return scheduling.NewSchedulerWithConfig(config.SchedulerConfig), handle
 }
 
-// register offers the plug-ins that the loader asks for. It fails if one is missing.
+// register registers the plug-ins that llm-d's loader asks for. The loader fails if one is missing.
 func register() {
 	const beta = plugin.StabilityBeta
 	plugin.Register(single.SingleProfileHandlerType, beta, single.SingleProfileHandlerFactory)

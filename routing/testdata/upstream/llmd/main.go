@@ -35,7 +35,7 @@ var (
 	draws = rand.New(rand.NewPCG(7, 7))
 )
 
-// picker is the plug-ins of a profile, and four servers.
+// picker holds the plug-ins of a profile, and four fake servers.
 type picker struct {
 	servers   []datalayer.Endpoint
 	index     plugin.Plugin
@@ -105,7 +105,8 @@ func serverOf(r *scheduling.InferenceRequest) int {
 	return must(strconv.Atoi(r.SchedulingResult.PrimaryEndpoint().GetMetadata().ID.Name))
 }
 
-// scrape draws a server's gauges below, at and above both thresholds. They may miss some of its requests.
+// scrape gives a random server random gauges below, at or above the two saturation thresholds. The running count may
+// omit some of the server's open requests.
 func (p *picker) scrape() {
 	i := draws.IntN(len(p.servers))
 	used := draws.IntN(21) * kvBlocks / 20
@@ -145,7 +146,7 @@ func main() {
 		}
 
 		earlier, prompt := 0, []uint32(nil)
-		if row > 0 && draws.IntN(8) > 0 { // it repeats, continues or forks a recent prompt
+		if row > 0 && draws.IntN(8) > 0 { // the prompt repeats, continues or forks a recent one
 			earlier = row - 1 - draws.IntN(min(row, []int{5, 200}[draws.IntN(2)]))
 			prompt = prompts[earlier]
 			prompt = prompt[:min(len(prompt), 1+draws.IntN(3*len(prompt)), 150_000)]

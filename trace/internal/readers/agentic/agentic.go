@@ -33,8 +33,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	}
 
 	// A file with neither a header nor dependencies is in the older format.
-	if !bytes.Contains(head, []byte(`"schema"`)) &&
-		!bytes.Contains(head, []byte(`"dependencies"`)) {
+	if !bytes.Contains(head, []byte(`"schema"`)) && !bytes.Contains(head, []byte(`"dependencies"`)) {
 		h.BlockSize, h.IDs = 512, trace.IDsGlobal
 		return openLegacy(inputs, h, o)
 	}
@@ -91,13 +90,12 @@ func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.
 	row.Task = v.Get("play_id").Name()
 	row.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
 	row.StartMs = v.Get("not_before_ms").Millis()
-	p.Record(&row.Node, row.StartMs, math.NaN(),
-		row.StartMs+v.Opt("recorded_api_time_ms").Millis())
+	p.Record(&row.Node, row.StartMs, math.NaN(), row.StartMs+v.Opt("recorded_api_time_ms").Millis())
 
 	for _, dependency := range v.Opt("dependencies").List() {
 		edge := trace.Edge{DelayMs: readerkit.FirstKnown(dependency.Opt("delay_ms").Millis(), 0)}
 
-		// Word is called only to validate the relation. The trigger dispatch allows no other relation than spawn.
+		// Word is called only to validate the relation. A dispatch trigger requires the relation spawn.
 		dependency.Opt("relation").Word("sequence", "spawn", "join", "replay_barrier")
 		if dependency.Opt("trigger").Word("completion", "dispatch") == "dispatch" {
 			edge.Trigger = trace.Dispatch

@@ -24,18 +24,14 @@ func openLegacy(inputs []*trace.Input, h trace.Header, o readerkit.Options) (tra
 		row.At = p.At
 		row.Node = p.MooncakeCall(v.Get("request_id").Name(), v)
 		row.Sources = readerkit.Texts(v.Opt("wait_for"))
-		row.Task, row.StartMs =
-			links.Group(row.Node.ID),
-			v.Opt("timestamp", "created_time").Millis()
+		row.Task, row.StartMs = links.Group(row.Node.ID), v.Opt("timestamp", "created_time").Millis()
 		p.Record(&row.Node, row.StartMs, math.NaN(), math.NaN())
 
 		// A row with dependencies starts after its delay, not at its timestamp.
 		delayMs := readerkit.FirstKnown(v.Opt("delay", "delay_ms").Millis(), 0) +
 			readerkit.FirstKnown(v.Opt("tool_wait_ms").Millis(), 0)
 		for range row.Sources {
-			row.Node.After, row.StartMs =
-				append(row.Node.After, trace.Edge{DelayMs: delayMs}),
-				math.NaN()
+			row.Node.After, row.StartMs = append(row.Node.After, trace.Edge{DelayMs: delayMs}), math.NaN()
 		}
 		return nil
 	}

@@ -9,19 +9,19 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
-// Tools of both programs that start a sub-agent, that wait for one that runs in the background, and
-// that give more work to one that has answered.
+// Tool names of Claude Code and Codex. spawnTools start a sub-agent, waitTools wait for a sub-agent that runs in the
+// background, and messageTools give more work to a sub-agent that has answered.
 var (
 	spawnTools   = []string{"Task", "Agent", "spawn_agent"}
 	waitTools    = []string{"TaskOutput", "AgentOutputTool", "wait", "wait_agent"}
 	messageTools = []string{"Task", "Agent", "SendMessage", "send_input", "send_message", "followup_task"}
 )
 
-// anyAgent stands in [modelCall.endedTaskIDs] for all sub-agents that have answered.
+// anyAgent is a wildcard in [modelCall.endedTaskIDs] that matches each sub-agent that has answered.
 const anyAgent = ""
 
-// maxSpawnDelayMs is the longest time from a tool's result to the first call of the sub-agent that it is
-// taken to have started, where the log does not link the two.
+// maxSpawnDelayMs applies if the log does not say which tool started a sub-agent. A tool is then ruled out if its
+// result came more than this long before the sub-agent's first call.
 const maxSpawnDelayMs = 60e3
 
 // agentState tracks an agent that has made a call, while its task is built.
@@ -33,8 +33,8 @@ type agentState struct {
 	agentTools     []*toolRun    // its tools that start a sub-agent or write to one
 }
 
-// stateFor returns the state of a call's agent. A new agent starts after the call that spawned it, or else
-// after the latest call of the nearest agent above.
+// stateFor returns the state of a call's agent, and creates it on first use. A new agent starts after the call that
+// spawned it, or else after the latest call of its nearest ancestor that has made one.
 func (b *taskBuilder) stateFor(c *modelCall) *agentState {
 	a := c.agent
 	if b.stateByAgent[a] != nil {
@@ -57,15 +57,15 @@ func (b *taskBuilder) stateFor(c *modelCall) *agentState {
 	return state
 }
 
-// spawningCall returns the call whose tool started the sub-agent with this first call, or nil.
+// spawningCall returns the call of s whose tool started the sub-agent that made firstCall, or nil.
 func (s *agentState) spawningCall(firstCall *modelCall) *modelCall {
 	a := firstCall.agent
 	if a.spawnedBy != nil {
 		return a.spawnedBy.call
 	}
 
-	// The log does not link the sub-agent to a tool, so take the latest recent spawn tool whose result names no
-	// sub-agent.
+	// The log does not link the sub-agent to a tool. Take the latest spawn tool that fits in time and is not linked to
+	// another sub-agent.
 	for _, t := range slices.Backward(s.agentTools) {
 		if a.isFork || firstCall.startMs > t.endMs+maxSpawnDelayMs {
 			break
@@ -94,7 +94,7 @@ func (s *agentState) wakingCall(next *modelCall) *modelCall {
 	return nil
 }
 
-// recordCall makes c the agent's latest call. If c is an answer, the parent has yet to read it.
+// recordCall makes c the agent's latest call. If c is a sub-agent's answer, it is marked as unread by the parent.
 func (s *agentState) recordCall(c *modelCall) {
 	s.lastCall = c
 	for _, t := range c.tools {
@@ -103,10 +103,7 @@ func (s *agentState) recordCall(c *modelCall) {
 		}
 	}
 
-	if s.parent != nil &&
-		c.isAnswer() &&
-		!c.agent.isFork &&
-		!slices.Contains(s.parent.unreadChildren, s) {
+	if s.parent != nil && c.isAnswer() && !c.agent.isFork && !slices.Contains(s.parent.unreadChildren, s) {
 		s.parent.unreadChildren = append(s.parent.unreadChildren, s)
 	}
 }
@@ -134,8 +131,8 @@ func (s *agentState) takeAwaitedBy(t *toolRun) []*agentState {
 	})
 }
 
-// takeReadBy returns the sub-agents that answered in the background and whose answers the next call reads:
-// it was notified of them, or a tool fetched them.
+// takeReadBy returns the sub-agents that answered in the background and whose answers are read by next, either through
+// a notification or because a tool of the previous call fetched them.
 func (s *agentState) takeReadBy(next *modelCall) []*agentState {
 	return s.takeAnswers(func(answer *modelCall) bool {
 		namesAgent := func(id string) bool { return id == anyAgent || strings.HasSuffix(answer.agent.name, "/"+id) }

@@ -21,7 +21,7 @@ import (
 // its parent row, and each content block of a response is a row with the Messages API's id and usage.
 const Claude = "claude-code"
 
-// ClaudeBookkeeping lists the row types of Claude Code that are no part of a conversation.
+// ClaudeBookkeeping lists the row types of Claude Code that are not part of a conversation.
 var ClaudeBookkeeping = strings.Fields(`summary file-history-snapshot queue-operation permission-mode last-prompt
 	ai-title custom-title agent-name agent-color agent-setting tag mode pr-link worktree-state
 	api-request api-request-blob api-request-route api-request-shape atis-latch tools-used cost-state`)
@@ -61,7 +61,7 @@ type claudeResponse struct {
 	file          *trace.Input
 	textBytes     int32       // size of its text and tool arguments
 	hasStopReason bool        // in its last row
-	runs          []usage.Run // nil unless it holds several
+	runs          []usage.Run // nil unless the response ran a model several times
 }
 
 // rowHistory is the state of a conversation at a row.
@@ -82,8 +82,7 @@ func (p *claudeParser) beginFile() {
 func (p *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
 	isConversation := slices.Contains([]string{"user", "assistant", "system", "attachment", "progress"}, kind)
 
-	// A row that is no part of the conversation may still be another row's parent, so it passes its parent's history
-	// on.
+	// A row outside the conversation may still be another row's parent, so it inherits its own parent's history.
 	if !isConversation {
 		if id, parent := v.Opt("uuid"), v.Opt("parentUuid"); id.IsText() && parent.IsText() {
 			p.historyByRow[token.Identity(id.Text())] = p.historyByRow[token.Identity(parent.Text())]
@@ -115,8 +114,8 @@ func (p *claudeParser) parseRow(kind string, v jsonrow.Value) bool {
 	return true
 }
 
-// historyBefore returns the conversation that a row continues. A sub-agent's rows carry the id of
-// its session; early versions give it no id of its own, so its first row names it.
+// historyBefore returns the conversation that a row continues. A sub-agent's rows carry the id of the main session.
+// Early versions log no agentId, so the sub-agent is named after the uuid of its first row.
 func (p *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
 	parent := cmp.Or(v.Opt("parentUuid").Text(), v.Opt("logicalParentUuid").Text())
 	history := p.historyByRow[token.Identity(parent)]
@@ -145,7 +144,7 @@ func (p *claudeParser) historyBefore(v jsonrow.Value) rowHistory {
 	return history
 }
 
-// contentBlocks returns the content blocks of a message.
+// contentBlocks returns the objects in a message's content, or nil if the content is not a list.
 func contentBlocks(m jsonrow.Value) []jsonrow.Value {
 	content := m.Opt("content")
 	if !content.IsList() {
@@ -160,7 +159,8 @@ var (
 	taskIDPattern       = regexp.MustCompile(`task-id(?:>|\\u003e)([\w.@:-]+)`)
 )
 
-// parseNotification reports whether a text is a notification, and notes the tasks that it names.
+// parseNotification adds the tasks that a notification names to endedTaskIDs. It returns false if text is not a
+// notification.
 func (h *rowHistory) parseNotification(text jsonrow.Value) bool {
 	const maxTagBytes = 64
 	if raw := text.Raw(); !text.IsText() || !notificationPattern.Match(raw[:min(len(raw), maxTagBytes)]) {
@@ -179,9 +179,7 @@ func (h *rowHistory) noteEndedTasks(text jsonrow.Value) {
 // parseUserRow reads a person's message, a notification or tool results.
 func (p *claudeParser) parseUserRow(v jsonrow.Value, history *rowHistory) {
 	ms, message := v.Get("timestamp").Date(), expectObject(v.Opt("message"))
-	fromPerson := !v.Opt("isMeta").Bool() &&
-		!v.Opt("isCompactSummary").Bool() &&
-		!v.Opt("isSidechain").Bool()
+	fromPerson := !v.Opt("isMeta").Bool() && !v.Opt("isCompactSummary").Bool() && !v.Opt("isSidechain").Bool()
 	if origin := v.Opt("origin"); origin.IsObject() && origin.Opt("kind").Text() == "task-notification" {
 		history.noteEndedTasks(message.Opt("content"))
 		fromPerson = false
@@ -214,7 +212,7 @@ func (p *claudeParser) parseResponse(v jsonrow.Value, history *rowHistory, rowID
 	ms, message := v.Get("timestamp").Date(), expectObject(v.Get("message"))
 	model := p.internName(message.Opt("model"))
 
-	// Claude Code writes these messages itself, so they are no calls of a model.
+	// Claude Code writes these messages itself, so they are not model calls.
 	if failed := v.Opt("isApiErrorMessage").Bool(); failed || model == "<synthetic>" {
 		if failed && !p.failedRows[rowID] {
 			p.failedRows[rowID] = true
@@ -231,10 +229,7 @@ func (p *claudeParser) parseResponse(v jsonrow.Value, history *rowHistory, rowID
 
 		// The api-request row, if there is one, tells when the call was sent.
 		if ref := v.Opt("requestRef"); ref.IsText() {
-			response.startMs = min(
-				max(response.startMs, p.requestTimesMs[token.Identity(ref.Text())]),
-				ms,
-			)
+			response.startMs = min(max(response.startMs, p.requestTimesMs[token.Identity(ref.Text())]), ms)
 		}
 		history.agent.calls = append(history.agent.calls, &response.modelCall)
 	}
@@ -251,16 +246,11 @@ func (p *claudeParser) parseResponse(v jsonrow.Value, history *rowHistory, rowID
 
 	for _, b := range contentBlocks(message) {
 		if isOriginal {
-			response.textBytes += int32(len(b.Opt("text").Raw()) +
-				len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
+			response.textBytes += int32(
+				len(b.Opt("text").Raw()) + len(b.Opt("thinking").Raw()) + len(b.Opt("input").Raw()))
 		}
 		if b.Opt("type").Text() == "tool_use" {
-			p.startTool(
-				&response.modelCall,
-				token.Identity(b.Opt("id").Text()),
-				p.internName(b.Opt("name")),
-				ms,
-			)
+			p.startTool(&response.modelCall, token.Identity(b.Opt("id").Text()), p.internName(b.Opt("name")), ms)
 		}
 	}
 
@@ -279,7 +269,7 @@ func (p *claudeParser) parseUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
 	return t, runs
 }
 
-// newCall returns a call whose first row has the time ms. It started with its latest input.
+// newCall returns a call whose first row has the time ms. The call starts at the time of its latest input.
 func (p *claudeParser) newCall(history *rowHistory, ms float64) modelCall {
 	startMs := cmp.Or(history.lastRowMs, ms)
 	if history.lastCall != nil {
@@ -315,14 +305,13 @@ func (p *claudeParser) newCall(history *rowHistory, ms float64) modelCall {
 // Bytes of text per token. The maximum is hardly ever reached.
 const typicalBytesPerToken, maxBytesPerToken = 4, 12
 
-// finish reports what the logs lack. Some versions log the usage of the stream's first event, whose
-// output count is a placeholder.
+// finish warns of what the logs lack, and splits the responses that have several runs. Some versions log the usage of
+// the stream's first event, whose output count is a placeholder.
 func (p *claudeParser) finish() {
 	var numUndercounted, loggedTokens, estimatedTokens, numMissing int
 	for _, response := range p.responses {
 		if out := int(response.tokens.Output); !response.hasStopReason &&
-			out > 0 &&
-			int(response.textBytes) > maxBytesPerToken*out {
+			out > 0 && int(response.textBytes) > maxBytesPerToken*out {
 			numUndercounted = numUndercounted + 1
 			loggedTokens = loggedTokens + out
 			estimatedTokens = estimatedTokens + int(response.textBytes)/typicalBytesPerToken
@@ -349,7 +338,7 @@ func (p *claudeParser) finish() {
 	p.splitRuns()
 }
 
-// splitRuns makes a call of each run of a model.
+// splitRuns replaces each response that ran a model several times by one call per run.
 func (p *claudeParser) splitRuns() {
 	runsByCall := map[*modelCall][]usage.Run{}
 	for _, response := range p.responses {

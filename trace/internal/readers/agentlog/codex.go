@@ -31,8 +31,9 @@ var codexUsageFields = []usageField{
 	{"total_tokens", usage.FieldAt("total_tokens")},
 }
 
-// copyGapMs separates the history that a fork writes at once from its own rows: hardly any model answers sooner. A
-// sub-agent that does not say that it is a fork usually has no such history, so it gets the shorter spawnGapMs.
+// A fork writes its copied history in one burst. A gap of copyGapMs between rows ends the burst, since hardly any model
+// answers sooner. A sub-agent that does not declare itself a fork usually has no copied history, so it gets the shorter
+// spawnGapMs.
 const copyGapMs, spawnGapMs = 500, 100
 
 // OpenCodex validates Codex's rollouts and returns their trace.
@@ -51,8 +52,8 @@ type codexParser struct {
 type threadState struct {
 	currentAgent    *agent
 	model           string
-	atStart         bool    // no time has passed since the rollout began
-	copiesHistory   bool    // it says that it starts with another's history
+	atStart         bool    // still in the burst of rows with which the rollout began
+	copiesHistory   bool    // the rollout declares that it starts with another thread's history
 	firstNewOrdinal int32   // the ordinal of the first row that is not inherited, if stated
 	nowMs           float64 // time of the latest row
 	totalUsage      usage.Tokens
@@ -62,7 +63,7 @@ type threadState struct {
 	lastCall *codexCall // the latest call with usage
 }
 
-// codexCall is a call with the usage rows that stated it.
+// codexCall is a call, with what is needed to recognise repeated usage rows and copied calls.
 type codexCall struct {
 	modelCall
 	totalUsage     usage.Tokens // of its thread, including the call
@@ -101,9 +102,7 @@ func (p *codexParser) parseRow(kind string, v jsonrow.Value) bool {
 
 	switch kind {
 	case "turn_context":
-		p.model, p.nextCall.startMs =
-			cmp.Or(p.internName(payload.Opt("model")), p.model),
-			ms
+		p.model, p.nextCall.startMs = cmp.Or(p.internName(payload.Opt("model")), p.model), ms
 	case "compacted":
 		p.nextCall.historyRewritten = true
 		p.nextCall.startMs = ms
@@ -210,8 +209,7 @@ func (p *codexParser) parseTokenCount(info jsonrow.Value, ms float64, inherited 
 
 // parseItem reads an input or an output of the model.
 func (p *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited bool) {
-	kind, id := payload.Opt("type").Text(),
-		token.Identity(p.currentAgent.name+" "+payload.Opt("call_id").Text())
+	kind, id := payload.Opt("type").Text(), token.Identity(p.currentAgent.name+" "+payload.Opt("call_id").Text())
 	switch role := payload.Opt("role").Text(); {
 	case strings.HasSuffix(kind, "_output"):
 		if t := p.endTool(id, ms); t != nil && t.name == "spawn_agent" && payload.Opt("output").IsText() {
@@ -225,7 +223,7 @@ func (p *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited boo
 	case kind == "message" && role != "assistant":
 		p.parseInput(payload.Opt("content"), ms, role == "user")
 	case inherited: // the call belongs to the rollout that this one copies
-	case kind != "message" && kind != "reasoning" && !strings.HasSuffix(kind, "_call"): // no output of the model
+	case kind != "message" && kind != "reasoning" && !strings.HasSuffix(kind, "_call"): // not an output of the model
 	default:
 		producer := p.openCall
 		if producer == nil && p.lastCall != nil && p.lastCall.usageCameFirst && p.nextCall.startMs == 0 {
@@ -241,7 +239,7 @@ func (p *codexParser) parseItem(payload jsonrow.Value, ms float64, inherited boo
 	}
 }
 
-// parseInput reads a message to the model. Codex writes the end of a sub-agent as one of the user's.
+// parseInput reads a message to the model. Codex logs the end of a sub-agent as a user message too.
 func (p *codexParser) parseInput(content jsonrow.Value, ms float64, fromUser bool) {
 	const maxTagBytes = 100 // with the JSON around the text
 	if text := content.Raw(); bytes.Contains(text[:min(len(text), maxTagBytes)], []byte("subagent_notification")) {
@@ -252,8 +250,8 @@ func (p *codexParser) parseInput(content jsonrow.Value, ms float64, fromUser boo
 	p.nextCall.afterPerson = p.nextCall.afterPerson || fromUser
 }
 
-// noteAgentMessage reads a message from another agent. The next call reads the answers of all sub-agents that have
-// answered.
+// noteAgentMessage records that a message from another agent arrived at ms. The next call is then taken to read the
+// answers of all sub-agents that have answered.
 func (p *codexParser) noteAgentMessage(ms float64) {
 	p.nextCall.startMs = ms
 	p.nextCall.endedTaskIDs = []string{anyAgent}
@@ -277,8 +275,9 @@ func (p *codexParser) ensureOpenCall(ms float64) *modelCall {
 	return p.openCall
 }
 
-// closeCall ends a call with its usage. Newer versions state that in two kinds of row; alreadySeen reports
-// whether the current kind has already been seen for a call.
+// closeCall ends the open call with its usage, and returns the call. Newer versions log each usage in two kinds of row.
+// If the previous call has the same counts, and alreadySeen says that it has had no row of the current kind, closeCall
+// returns the previous call instead.
 func (p *codexParser) closeCall(
 	tokens usage.Tokens, ms float64, inherited bool, alreadySeen func(*codexCall) bool,
 ) *codexCall {
@@ -304,8 +303,8 @@ func (p *codexParser) closeCall(
 	return call
 }
 
-// finish drops the calls that repeat a parent's or, in a second copy of a file, their own thread's.
-// Codex gives copies new times, so their counts identify them.
+// finish drops the calls that a fork copied from its parent, and the calls that a duplicate file repeats. Codex gives
+// copies new times, so they are recognised by their token counts.
 func (p *codexParser) finish() {
 	type callKey struct {
 		thread      *agent

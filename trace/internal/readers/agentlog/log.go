@@ -4,9 +4,9 @@
 // because a fork repeats its parent's rows and a sub-agent has its own file. A session with its
 // sub-agents and forks is a task.
 //
-// In Claude Code's logs, a call is the rows with one message.id, of which the last usage counts. A tool
-// runs from tool_use to tool_result. The rows of a sub-agent have isSidechain, a fork repeats another
-// session's messages, and compact_boundary marks a compaction.
+// In Claude Code's logs, the rows with the same message.id form a call, and the last of them has its usage. A tool runs
+// from tool_use to tool_result. The rows of a sub-agent have isSidechain, a fork repeats another session's messages,
+// and compact_boundary marks a compaction.
 //
 // In Codex's logs, a call is a token_count event whose total has changed, or a token_usage_record. A tool
 // runs from a call item to the output with its call_id. The file of a sub-agent names a parent thread, that
@@ -39,7 +39,7 @@ type agent struct {
 	parent *agent // the agent that started it, or that it was forked from
 	calls  []*modelCall
 
-	isFork    bool     // it continues its parent's conversation, and owes it no answer
+	isFork    bool     // it continues its parent's conversation, and returns no answer to the parent
 	spawnedBy *toolRun // nil unless a result of the tool names the agent
 }
 
@@ -49,7 +49,7 @@ type modelCall struct {
 	prevCall         *modelCall // the call whose conversation it continues
 	model            string
 	tools            []*toolRun
-	endedTaskIDs     []string // ids of the background tasks whose end it was told of
+	endedTaskIDs     []string // background tasks whose end was announced in the call's input
 	startMs, endMs   float64
 	line             int32
 	tokens           usage.Tokens
@@ -62,7 +62,7 @@ type modelCall struct {
 // isAnswer reports whether the call ends its agent's turn.
 func (c *modelCall) isAnswer() bool { return len(c.tools) == 0 && !c.hasNextRun }
 
-// toolRun is a tool run. endMs is NaN until its result is logged.
+// toolRun is one invocation of a tool. endMs is NaN until its result is logged.
 type toolRun struct {
 	id             uint64
 	name           string
@@ -71,7 +71,8 @@ type toolRun struct {
 	spawnedAgent   bool // its result names a new sub-agent
 }
 
-// recordSpawn records that the tool's result names a sub-agent. A later one resumes it. t may be nil.
+// recordSpawn records that the tool started a sub-agent. Only the first tool whose result names the sub-agent counts,
+// because later tools resume it. t may be nil.
 func (t *toolRun) recordSpawn(a *agent) {
 	if t != nil && a.spawnedBy == nil {
 		a.spawnedBy = t
@@ -81,7 +82,7 @@ func (t *toolRun) recordSpawn(a *agent) {
 
 // rowParser reads the rows of one agent program.
 type rowParser interface {
-	// beginFile starts a file.
+	// beginFile resets the per-file state.
 	beginFile()
 	// parseRow reads a row of the given type and reports whether the type is known.
 	parseRow(kind string, v jsonrow.Value) bool
@@ -107,10 +108,10 @@ type logReader struct {
 	unread               readerkit.UnreadFields // counts in usage objects
 	numUsages            int
 	numCompactions       int
-	report               trace.Report // takes notes and rows left out
+	report               trace.Report // collects the notes and the rows left out
 }
 
-// includedCounts matches the fields of a usage that other counts include.
+// includedCounts matches the usage fields that are already part of other counts.
 var includedCounts = regexp.MustCompile(`^(cache_write_input_tokens|claude_cache_creation_\w+)$`)
 
 func newLogReader(format string) *logReader {
@@ -167,7 +168,7 @@ func (l *logReader) Label(*struct{}) trace.Label                      { return t
 func (l *logReader) Build([]struct{}, *trace.Task, *trace.Slab) error { return nil }
 func (l *logReader) Describe(*trace.Header, *trace.Report) error      { return nil }
 
-// Parse reads a row.
+// Parse implements [trace.RowReader]. It collects agents and calls in l, and produces no row.
 func (l *logReader) Parse(line []byte, place trace.Place, _ *struct{}, _ *trace.Slab) error {
 	l.torn.countLastRow(place.File == l.place.File)
 	if place.File != l.place.File {
@@ -187,7 +188,7 @@ func (l *logReader) parseLine(line []byte) *trace.Fault {
 		broken.Value = "other text" // an excerpt could show a prompt
 		fault := l.place.Fault(broken.Field, "broken JSON", broken.Want).Worded(broken.Wording())
 
-		// Valid JSON is no torn row: it is in another encoding, or nested too deeply.
+		// Valid JSON is not a torn row: it is in another encoding, or nested too deeply.
 		if json.Valid(line) {
 			return fault
 		}
@@ -204,14 +205,13 @@ func (l *logReader) parseLine(line []byte) *trace.Fault {
 	}
 
 	if faults := l.tree.Faults(); len(faults) > 0 {
-		return l.place.Fault(faults[0].Field, faults[0].Value, faults[0].Want).
-			Worded(faults[0].Wording())
+		return l.place.Fault(faults[0].Field, faults[0].Value, faults[0].Want).Worded(faults[0].Wording())
 	}
 	return nil
 }
 
-// tornRows counts the rows that are no JSON. A program that is stopped while it writes leaves one at the
-// end of a file, and inside it once the session is resumed.
+// tornRows counts the rows that are not valid JSON. A program that is stopped while it writes leaves such a row at the
+// end of its file. If the session is resumed, the row ends up in the middle of the file.
 type tornRows struct {
 	firstFault               *trace.Fault
 	lastRowIsTorn            bool
@@ -223,7 +223,7 @@ func (t *tornRows) add(fault *trace.Fault) {
 	t.lastRowIsTorn = true
 }
 
-// countLastRow counts the latest row, once it is known whether its file goes on.
+// countLastRow counts the latest row if it was torn. It is called once it is known whether the row's file goes on.
 func (t *tornRows) countLastRow(fileContinues bool) {
 	if t.lastRowIsTorn && fileContinues {
 		t.numMidFile++
@@ -233,7 +233,7 @@ func (t *tornRows) countLastRow(fileContinues bool) {
 	t.lastRowIsTorn = false
 }
 
-// finish rejects logs of which most rows are no JSON, since no interruption explains that.
+// finish rejects the logs if half or more of their rows are torn in mid-file, since no interruption explains that.
 func (t *tornRows) finish(numRows int) error {
 	t.countLastRow(false)
 	if 2*t.numMidFile >= numRows {
@@ -245,7 +245,8 @@ func (t *tornRows) finish(numRows int) error {
 	return nil
 }
 
-// expectObject returns v. If v is another type, the fault does not quote it, since it could be a prompt.
+// expectObject returns v, and records a fault if v is present but not an object. The fault does not quote v, since it
+// could be a prompt.
 func expectObject(v jsonrow.Value) jsonrow.Value {
 	if v.Exists() && !v.IsObject() {
 		v.Found("another kind of value", "a JSON object in {}")
@@ -253,7 +254,7 @@ func expectObject(v jsonrow.Value) jsonrow.Value {
 	return v
 }
 
-// agentNamed returns the agent of a name, which need not have appeared yet.
+// agentNamed returns the agent with the given name, and creates it if needed.
 func (l *logReader) agentNamed(name string) *agent {
 	a := l.agentByName[name]
 	if a == nil {
@@ -264,7 +265,7 @@ func (l *logReader) agentNamed(name string) *agent {
 	return a
 }
 
-// internName interns the name of a model or a tool.
+// internName returns the text of v, with one shared copy for each name of a model or a tool.
 func (l *logReader) internName(v jsonrow.Value) string {
 	name := v.Text()
 	if l.internedNames[name] == "" {
@@ -317,7 +318,7 @@ func (l *logReader) readTokenCounts(v jsonrow.Value, fields []usageField) usage.
 	return r.Tokens()
 }
 
-// checkLengths rejects the usage v of a call that no model can have served.
+// checkLengths records a fault in the usage object v if the prompt or the output is longer than any model's context.
 func checkLengths(v jsonrow.Value, t usage.Tokens) {
 	if longest := max(t.Prompt, t.Output); longest > jsonrow.MaxTokens {
 		v.Found(human.Plural(longest, "token"), jsonrow.WantFewerTokens)
@@ -341,7 +342,7 @@ func (l *logReader) warn(n int, noun, suffix string) {
 	}
 }
 
-// noteMinor is like [logReader.warn] for a note that decides no result.
+// noteMinor is like [logReader.warn] for a note that affects no result.
 func (l *logReader) noteMinor(n int, noun, suffix string) {
 	numBefore := len(l.report.Notes)
 	l.warn(n, noun, suffix)
@@ -351,7 +352,7 @@ func (l *logReader) noteMinor(n int, noun, suffix string) {
 // missingLogNote ends the note on sub-agents that are known only from their parent's rows.
 const missingLogNote = " without a log, whose calls are missing: give the whole folder"
 
-// addCommonNotes adds the notes that both dialects share.
+// addCommonNotes adds the notes that apply to both Claude Code and Codex.
 func (l *logReader) addCommonNotes() {
 	const maxTypes = 5
 	numRows, names := 0, []string{}

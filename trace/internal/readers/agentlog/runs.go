@@ -49,7 +49,7 @@ func (c *modelCall) splitRuns(runs []usage.Run) (earlier []*modelCall) {
 		}
 
 		earlier = append(earlier, &call)
-		if call.model == response.model { // an advisor's prompt is no part of the conversation
+		if call.model == response.model { // an advisor's prompt is not part of the conversation
 			previous = &call
 			rewritten = run.Compaction
 		}

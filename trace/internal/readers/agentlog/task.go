@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/taskgraph"
 )
 
-// personTools are the tools of both programs that wait for a person.
+// personTools are the tools of Claude Code and Codex that wait for a person.
 var personTools = []string{"AskUserQuestion", "ExitPlanMode", "exit_plan_mode", "request_user_input"}
 
 // blockSize is the granularity of the prefix that sessions share, in tokens.
@@ -41,7 +41,8 @@ func (a *agent) root() *agent {
 	return a
 }
 
-// groupSessions groups the calls that can be replayed, by start time.
+// groupSessions groups the calls that can be replayed by their root agent. It sorts the sessions, and the calls within
+// each, by start time.
 func (l *logReader) groupSessions() (sessions []*session) {
 	byRoot := map[*agent]*session{}
 	for _, a := range l.agents {
@@ -117,9 +118,7 @@ func newTrace(header trace.Header, report trace.Report, sessions []*session) tra
 			header.Extended = header.Extended || n.Keep > 0
 
 			hasBlocks := func(l token.Leaf) bool { return l.BlockIDs != nil }
-			if n.Keep == 0 &&
-				n.Input != nil &&
-				slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), hasBlocks) {
+			if n.Keep == 0 && n.Input != nil && slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), hasBlocks) {
 				header.Depth = trace.Blocks
 				header.BlockSize = blockSize
 				header.IDs = trace.IDsGlobal
@@ -148,8 +147,7 @@ func buildTask(s *session, originMs float64, slab *trace.Slab) *trace.Task {
 		stateByAgent: map[*agent]*agentState{},
 		nodeByCall:   map[*modelCall]int32{},
 	}
-	b.rootSpawner = taskgraph.Start(
-		b.pass, b.task, s.name, b.relativeMs(s.calls[0].startMs))
+	b.rootSpawner = taskgraph.Start(b.pass, b.task, s.name, b.relativeMs(s.calls[0].startMs))
 	for _, c := range s.calls {
 		b.addCall(c)
 	}
@@ -221,8 +219,8 @@ func addWait(n *trace.Node, node int32) {
 	}
 }
 
-// addTools adds the finished tools of an agent's latest call. A tool that waited for sub-agents is replaced
-// by them, so that its time follows their simulated calls. It reports whether a next call waits for any.
+// addTools adds the finished tools of an agent's latest call. A tool that waited for sub-agents is replaced by a join
+// with them, so that its time follows their simulated calls. joined is true if any tool was replaced.
 func (b *taskBuilder) addTools(state *agentState, hasNextCall bool) (joined bool) {
 	for _, t := range state.lastCall.tools {
 		children := state.takeAwaitedBy(t)
@@ -245,9 +243,9 @@ func (b *taskBuilder) addTools(state *agentState, hasNextCall bool) (joined bool
 	return joined
 }
 
-// setPrompt says what a prompt repeats. A conversation that only grew repeats its previous prompt, even
-// if the provider's cache had expired. Anything more, and anything after a compaction, needs logged
-// cache hits.
+// setPrompt decides how much of the previous context a prompt keeps. A conversation that only grew keeps its previous
+// prompt, even if the provider's cache had expired. Beyond that, and after a compaction or a change of model, tokens
+// are kept only as far as the log shows cache hits.
 func (b *taskBuilder) setPrompt(n *trace.Node, c *modelCall) {
 	cached := min(max(c.tokens.Cached, 0), n.InputTokens)
 	from, continues := b.nodeByCall[c.prevCall]

@@ -47,7 +47,7 @@ type turn struct {
 type branch struct {
 	childID string
 	isFork  bool // it starts with its parent's context
-	joinAt  int  // the turn that waits for it; 0: none
+	joinAt  int  // index of the parent's turn that waits for it, or 0 if none does
 }
 
 type orchestratorRound struct {
@@ -124,7 +124,7 @@ func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, conv *conversa
 		p.Note("orchestrators with random think times, replayed with the median")
 	}
 
-	// A child session is no task, since it is built as part of each parent. It is only checked for a cycle.
+	// A child session is not a task, since it is built as part of each parent. It is only checked for a cycle.
 	if !r.isChild[conv.id] {
 		return nil
 	}

@@ -133,7 +133,7 @@ func (b *taskBuilder) addSession(conv *conversation, name string, history turnHi
 		n.Session, n.Turn = name, int32(i)
 		edge := trace.Edge{DelayMs: readerkit.FirstKnown(t.delayMs, 0)}
 
-		// Without a stated delay, the gap between the timestamps stands in for it.
+		// Without a stated delay, use the gap between the timestamps.
 		if i > 0 && math.IsNaN(t.delayMs) && !math.IsNaN(t.startMs-conv.turns[i-1].startMs) {
 			edge = trace.Edge{
 				DelayMs:  taskgraph.Gap(conv.turns[i-1].startMs, t.startMs),
@@ -182,6 +182,8 @@ func (b *taskBuilder) buildCall(t *turn, id, mode string, history *turnHistory) 
 	return n
 }
 
+// addNode appends n with a copy of edge from each node in after. It returns the new node's index as a list, which the
+// caller can pass as the next after.
 func (b *taskBuilder) addNode(n trace.Node, after []int32, edge trace.Edge) []int32 {
 	for _, edge.From = range after {
 		n.After = append(n.After, edge)

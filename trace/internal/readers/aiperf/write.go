@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
-// Writer writes AIPerf's mooncake_trace rows. AIPerf builds a prompt from the whole context
-// of its session and the row, so a prompt that is no longer than that starts a new session.
+// Writer writes AIPerf's mooncake_trace rows. AIPerf builds a prompt by appending the row to the whole context of its
+// session, so a prompt that is not longer than that context must start a new session.
 type Writer struct {
 	flat.Writer
 	blockSize       int
@@ -83,10 +83,7 @@ func (w *Writer) writeBlockIDs(n *trace.Node, contextTokens int) {
 	pieces := tasks.Pieces(nil, n.Input, contextTokens)
 	switch {
 	case len(pieces) == 0 || pieces[0].Stream != 0:
-	case !w.derivesIDs &&
-		len(pieces) == 1 &&
-		pieces[0].BlockIDs != nil &&
-		int(n.Keep) == contextTokens:
+	case !w.derivesIDs && len(pieces) == 1 && pieces[0].BlockIDs != nil && int(n.Keep) == contextTokens:
 		jsonrow.List(&w.line, "hash_ids", w.singleLengthIDs(pieces[0]))
 	case contextTokens == 0:
 		jsonrow.List(&w.line, "hash_ids", flat.DerivedIDs(n.Input, w.blockSize, false))
@@ -101,8 +98,8 @@ func (w *Writer) writeBlockIDs(n *trace.Node, contextTokens int) {
 	w.Lose(n.Output != nil && n.Output.Leaf().Tokens != nil, "output.tokens")
 }
 
-// singleLengthIDs returns the block ids of a piece. AIPerf rejects an id that stands for blocks of
-// two lengths, so each further length gets a new id.
+// singleLengthIDs returns the block ids of a piece. AIPerf rejects an id that is used for blocks of two lengths, so
+// each further length gets a new id.
 func (w *Writer) singleLengthIDs(piece token.Leaf) []uint64 {
 	ids := slices.Clone(piece.BlockIDs)
 	for i, id := range ids {

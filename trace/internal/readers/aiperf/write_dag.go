@@ -85,10 +85,7 @@ func (w *dagWriter) Write(t *trace.Task) error {
 	encoder.SetEscapeHTML(false)
 	for i, r := range rows {
 		w.Lose(i > 0 && r.parent == nil, "parallel roots")
-		w.Lose(
-			r.spawn != nil && r.spawn.JoinAt == 0 && r.spawnTurn+1 < len(r.parent.Turns),
-			"background sub-agents",
-		)
+		w.Lose(r.spawn != nil && r.spawn.JoinAt == 0 && r.spawnTurn+1 < len(r.parent.Turns), "background sub-agents")
 		if err := encoder.Encode(r); err != nil {
 			return err
 		}

@@ -48,11 +48,7 @@ type chatLinks struct {
 }
 
 func (c chatLinks) parse(p *readerkit.Pass, v jsonrow.Value, r *taskgraph.Row) error {
-	n := p.Call(
-		v.Get("chat_id").Name(),
-		v.Get("input_length").Tokens(),
-		v.Get("output_length").Tokens(),
-	)
+	n := p.Call(v.Get("chat_id").Name(), v.Get("input_length").Tokens(), v.Get("output_length").Tokens())
 	n.Session = c.links.Group(n.ID)
 	r.At = p.At
 	r.Task = n.Session
@@ -81,7 +77,8 @@ func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 		return err
 	}
 
-	// A request with a parent loses its start time, and waits instead for as long as it started after its parent.
+	// A request with a parent has no fixed start. It waits for the parent, and then for the gap between their recorded
+	// starts.
 	for i := range rows {
 		if r := &rows[i]; r.Sources != nil {
 			parent := rows[index[r.Sources[0]]].Node.Details.Recorded

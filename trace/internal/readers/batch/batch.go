@@ -32,11 +32,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 			return trace.LeaveOut("not a text generation request")
 		}
 
-		n := p.Call(
-			v.Get("custom_id").Name(),
-			0,
-			chatcalls.OutputLength(p, chatcalls.TokenLimit(body), o),
-		)
+		n := p.Call(v.Get("custom_id").Name(), 0, chatcalls.OutputLength(p, chatcalls.TokenLimit(body), o))
 		p.Details(&n).Model = body.Opt("model").Text()
 		call.Set(p, &n)
 		p.Single(t, trace.Untimed(), n)

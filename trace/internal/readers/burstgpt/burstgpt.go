@@ -20,7 +20,7 @@ const Origin = "midnight of day one"
 
 var requiredColumns = []string{"Timestamp", "Request tokens", "Response tokens"}
 
-// Sniff reports whether head starts such a table.
+// Sniff reports whether head starts a BurstGPT table.
 func Sniff(head []byte) bool { return readerkit.HasColumns(head, requiredColumns...) }
 
 // HasSessions reports whether a file has a column of the third release.

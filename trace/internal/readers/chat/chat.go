@@ -52,13 +52,11 @@ func build(p *readerkit.Pass, t *trace.Task, id string, messages []*chatcalls.Me
 			if lastAnswer != nil && messages[i-1].Role == chatcalls.User {
 				agent.Run(taskgraph.Person, "", math.NaN(), 0)
 			}
-			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown),
-				messages[:i], tools, m)
+			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown), messages[:i], tools, m)
 			lastAnswer = m
 		case m.Role == chatcalls.Tool && lastAnswer != nil:
 			name, args := lastAnswer.ToolCall(m.ToolCallID)
-			d := p.Details(agent.Run(taskgraph.Tool,
-				cmp.Or(m.Name, name), math.NaN(), math.NaN()))
+			d := p.Details(agent.Run(taskgraph.Tool, cmp.Or(m.Name, name), math.NaN(), math.NaN()))
 			d.Args, d.Result = args, m.Content
 		}
 	}

@@ -91,9 +91,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *turnRow) error {
 	r.place = p.At
 	r.call = p.MooncakeCall(id, v)
 	r.contextMode = readerkit.ContextMode(v)
-	r.startMs, r.delayMs =
-		v.Opt("timestamp", "created_time").Millis(),
-		v.Opt("delay", "delay_ms").Millis()
+	r.startMs, r.delayMs = v.Opt("timestamp", "created_time").Millis(), v.Opt("delay", "delay_ms").Millis()
 	return nil
 }
 

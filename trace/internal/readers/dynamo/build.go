@@ -92,8 +92,8 @@ func (b *taskBuilder) sessionNamed(name string) *sessionEvents {
 	return b.sessionByName[name]
 }
 
-// addNodes adds the session's requests, each followed by the tools that started before the next. The next
-// request waits for the tools that ended in the pause before it.
+// addNodes adds the session's requests, each followed by the tools that started before the next request. A request
+// waits for the foreground tools that ended in the pause before it.
 func (s *sessionEvents) addNodes(p *readerkit.Pass, agent *taskgraph.Owner) {
 	tools := s.tools
 	for i, request := range s.requests {

@@ -26,13 +26,13 @@ type event struct {
 	nodeIndex                   int32 // a request's index in the task, once added
 }
 
-// toolEvent holds the fields of a tool event. A tool with a child ran a sub-agent.
+// toolEvent holds the fields of a tool event. childSessionID is set if the tool ran a sub-agent.
 type toolEvent struct {
 	name, sourceRequestID, consumerRequestID, childSessionID string
 	background                                               bool
 }
 
-// sessionLinks holds the session links collected in a first pass.
+// sessionLinks records, from a first pass, which sessions are connected and which have requests.
 type sessionLinks struct {
 	links       readerkit.Links
 	hasRequests map[string]bool
@@ -111,11 +111,7 @@ func (e *event) readRequest(p *readerkit.Pass, v jsonrow.Value) {
 
 	replay := v.Get("replay")
 	p.BlockSize(replay.Get("trace_block_size"))
-	e.call = p.Call(
-		v.Get("request_id").Name(),
-		replay.Get("input_length").Tokens(),
-		v.Get("output_tokens").Tokens(),
-	)
+	e.call = p.Call(v.Get("request_id").Name(), replay.Get("input_length").Tokens(), v.Get("output_tokens").Tokens())
 	e.call.Session = e.sessionID
 	p.Prompt(&e.call, replay.Get("input_sequence_hashes"))
 	p.Details(&e.call).Model = v.Opt("model").Text()

@@ -31,8 +31,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 		return nil
 	}
 
-	agent := taskgraph.Start(p, t,
-		cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
+	agent := taskgraph.Start(p, t, cmp.Or(v.Opt("session_id").Text(), p.RowName()), releaseMs)
 	for _, turn := range turns {
 		agent.Call(readCall(p, "", turn), taskgraph.Unknown)
 		if ms := turn.Opt("tool_duration_ns").Nanos(); ms > 0 {

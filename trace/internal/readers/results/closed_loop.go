@@ -53,8 +53,8 @@ func (l *concurrencyLimits) noteClosedLoop(t trace.Trace, err error) (trace.Trac
 		peak = peakConcurrency(starts, ends)
 	}
 
-	// A stated limit counts unless the peak stayed below it, or it allowed all tasks at once. If none counts, the times
-	// alone may show a closed loop.
+	// A stated limit implies a closed loop unless the peak stayed below it, or it allowed all tasks at once. If no
+	// limit remains, the times alone may show a closed loop.
 	loopSizes := slices.DeleteFunc(slices.Clone(*l), func(limit int) bool {
 		return (peak > 0 && peak < limit) || limit >= len(starts)
 	})
@@ -111,8 +111,8 @@ func peakConcurrency(starts, ends []float64) (peak int) {
 	return peak
 }
 
-// looksClosedLoop reports whether nine in ten later tasks started as soon as one of the slots was free:
-// within 2 % of a task's mean duration.
+// looksClosedLoop reports whether, once all slots were filled, at least nine in ten tasks started as soon as a slot
+// became free: within 2 % of a task's mean duration. It returns false if there are too few such tasks to tell.
 func looksClosedLoop(starts, ends []float64, slots int) bool {
 	const minTasks = 10
 	numLater := len(starts) - slots

@@ -42,9 +42,7 @@ func withConversations(t trace.Trace, err error) (trace.Trace, error) {
 			if previous, continues := lastNodeBySession[n.Session]; !continues {
 				n.After = []trace.Edge{edgeFrom(task, lastEnded(task, 0, request.ReleaseMs), &n)}
 			} else {
-				n.Turn, n.After = task.Nodes[previous].Turn+1, []trace.Edge{
-					edgeFrom(task, previous, &n),
-				}
+				n.Turn, n.After = task.Nodes[previous].Turn+1, []trace.Edge{edgeFrom(task, previous, &n)}
 				if n.Session == conversation {
 					joinSubAgents(task, &n)
 				}

@@ -79,8 +79,7 @@ func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error)
 		n.Session = sessionOf(cmp.Or(meta.Opt("root_correlation_id").Text(), agent), agent)
 		startMs, ttft := p.Origin(meta.Get("request_start_ns").Nanos()), metrics.Opt("time_to_first_token", "ttft")
 		ttft.Opt("unit").Word("ms")
-		p.Record(&n, startMs, startMs+ttft.Opt("value").Millis(),
-			meta.Opt("request_end_ns").Nanos())
+		p.Record(&n, startMs, startMs+ttft.Opt("value").Millis(), meta.Opt("request_end_ns").Nanos())
 		p.RecordCached(&n, metrics.Opt("usage_prompt_cache_read_tokens").Opt("value"))
 		p.Single(t, startMs, n)
 		return nil
@@ -92,8 +91,8 @@ func OpenAIPerf(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error)
 // aiperfCutOff is the error of a request that AIPerf cancels when a phase ends (aiohttp_client.py).
 const aiperfCutOff = "Request cancelled by external signal"
 
-// withCutOffOutputs estimates the output of cut-off requests, which AIPerf does not count. Each ran at the pace of
-// the last request before it that completed.
+// withCutOffOutputs estimates the output of cut-off requests, which AIPerf does not count. Each is assumed to run at
+// the pace of the last completed request before it, and to produce no more tokens than that request.
 func withCutOffOutputs(t trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err

@@ -81,14 +81,14 @@ func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
 	return nil
 }
 
-// parse reads a round. It starts with the last input event and ends with the last other one.
+// parse reads a round. The round starts at its last input event (a user message or a tool result), and ends at its last
+// event of any other kind.
 func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 	r.place = p.At
 	r.session = v.Get("session_id").Name()
 	r.index = v.Get("round_index").Count()
 	r.prefixTokens = v.Get("prefix_tokens").Tokens()
-	r.call = p.Call("", v.Get("newly_append_tokens").Tokens(),
-		v.Get("output_tokens").Tokens())
+	r.call = p.Call("", v.Get("newly_append_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	p.Details(&r.call).Model = v.Opt("model").Text()
 
 	// max returns NaN if either time is unknown, and FirstKnown then picks the other time.
@@ -125,8 +125,8 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 func build(p *readerkit.Pass, rounds []round, t *trace.Task) error {
 	slices.SortStableFunc(rounds, func(a, b round) int { return cmp.Compare(a.index, b.index) })
 
-	// Only the rounds of a table lack details. There, a tool wait only delays the next round, so the last one is
-	// dropped.
+	// A round without details comes from a CSV workload. There, a tool wait only delays the next round, so the last
+	// round's wait is dropped.
 	if last := &rounds[len(rounds)-1]; last.call.Details == nil {
 		last.tools = nil
 	}
@@ -144,8 +144,8 @@ func build(p *readerkit.Pass, rounds []round, t *trace.Task) error {
 		r.call.InputTokens += r.prefixTokens - int32(keep)
 		agent.Keep(&r.call, keep)
 
-		// Context gives the prompt tokens even if no later round keeps them, because the statistics count every prompt
-		// of this format.
+		// tasks.Context is called for its side effect: it creates the prompt's tokens even if no later round keeps
+		// them. The statistics count every prompt of this format.
 		tasks.Context(agent.Call(r.call, r.pauseCause), 0)
 		for _, tool := range r.tools {
 			agent.Run(taskgraph.Tool, tool.name, tool.startMs, tool.durationMs)

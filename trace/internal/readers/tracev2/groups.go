@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// groupMember is a session or a single request. BLIS gives each at most one prefix group, and
-// groups do not nest, so they keep only a part of a tree of prefixes.
+// groupMember is a session or a single request. BLIS gives each at most one prefix group, and groups do not nest, so
+// they can represent only part of a prefix tree.
 type groupMember struct {
 	commonBlocks []uint64 // common prefix of all its prompts
 	numPrompts   int      // rows that get the prefix
@@ -38,16 +38,13 @@ func assignGroups(members []*groupMember) {
 	}
 }
 
-// assign groups the sorted members of a subtree, deepest prefixes first, and returns those that
-// reuse more blocks under the parent's prefix of parentLen blocks.
+// assign groups the sorted members of a subtree, deepest prefixes first. It returns the members that it leaves to the
+// caller, because they would reuse at least as many blocks with the parent's prefix of parentLen blocks.
 func (g *groupAssigner) assign(members []*groupMember, parentLen int) (ungrouped []*groupMember) {
 	// The members are sorted, so the prefix that the first and the last share is common to all, and members that end
 	// there come first.
 	prefixLen := parentLen +
-		lists.CommonPrefixLen(
-			members[0].commonBlocks[parentLen:],
-			members[len(members)-1].commonBlocks[parentLen:],
-		)
+		lists.CommonPrefixLen(members[0].commonBlocks[parentLen:], members[len(members)-1].commonBlocks[parentLen:])
 	for len(members) > 0 && len(members[0].commonBlocks) == prefixLen {
 		ungrouped, members = append(ungrouped, members[0]), members[1:]
 	}

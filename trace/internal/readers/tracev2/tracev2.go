@@ -30,7 +30,7 @@ var (
 	versionLine     = regexp.MustCompile(`(?m)^["']?trace_version["']?\s*:`)
 )
 
-// Sniff reports whether head starts either file.
+// Sniff reports whether head starts a TraceV2 header or table.
 func Sniff(head []byte) bool {
 	return isHeader(head) || readerkit.HasColumns(head, "arrival_time_us", "round_index", "prefix_group")
 }
@@ -51,7 +51,6 @@ type yamlHeader struct {
 func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	var h yamlHeader
 	tables, err := h.extractHeader(inputs)
-
 	if err == nil && (len(tables) == 0 || len(tables) == len(inputs)) {
 		tables, err = h.openPairedFile(inputs, len(tables) == 0)
 	}
@@ -78,7 +77,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 	return f.OpenTable(tables, requiredColumns, parse)
 }
 
-// extractHeader reads the header among the inputs and returns the others.
+// extractHeader parses any YAML header among the inputs into h, and returns the other inputs.
 func (h *yamlHeader) extractHeader(inputs []*trace.Input) (tables []*trace.Input, err error) {
 	for _, in := range inputs {
 		head, err := in.Head()
@@ -103,8 +102,8 @@ func (h *yamlHeader) extractHeader(inputs []*trace.Input) (tables []*trace.Input
 	return tables, nil
 }
 
-// openPairedFile adds the other file of the pair NAME.yaml, NAME.csv or header.yaml, data.csv.
-// The header is optional.
+// openPairedFile looks for the other file of a pair, NAME.yaml and NAME.csv or header.yaml and data.csv, and returns
+// the tables. A header is optional, and is parsed into h.
 func (h *yamlHeader) openPairedFile(inputs []*trace.Input, needTable bool) ([]*trace.Input, error) {
 	dir, name := filepath.Split(stem(inputs[0].Path()))
 	extensions := []string{".yaml", ".yml"}

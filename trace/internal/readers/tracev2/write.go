@@ -86,7 +86,7 @@ func Create(path string, h trace.Header) (trace.Sink, error) {
 
 // outputRow is a row of the table before its prefix group is known.
 type outputRow struct {
-	member                           *groupMember // nil: it gets no prefix
+	member                           *groupMember // nil if the row gets no prefix
 	session, class, model            string
 	finish, thinkUs, resetTokens     string
 	round, inputTokens, outputTokens int
@@ -120,7 +120,8 @@ func (w *writer) Write(t *trace.Task) error {
 	return nil
 }
 
-// shareableBlocks returns the blocks of a prompt that can go into a prefix. One token must remain.
+// shareableBlocks returns the hashes of the blocks of a prompt that can go into a prefix. At least one token must
+// remain outside the prefix.
 func (w *writer) shareableBlocks(n *trace.Node) []uint64 {
 	if n.Input.Len() == 0 || n.InputTokens > maxGroupedPrompt {
 		return nil
@@ -145,8 +146,8 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 		row.thinkUs = formatMicros(turn.PauseMs)
 	}
 
-	// If the context accumulates, a row holds only the added tokens. A prompt that is shorter than the context resets
-	// it.
+	// If the context accumulates, a row holds only the added tokens. A prompt that is shorter than the context causes a
+	// context reset.
 	keep := 0
 	if w.accumulatesContext && turn.Context() <= row.inputTokens {
 		keep = turn.Context()
@@ -174,7 +175,7 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 	return row
 }
 
-// writeRow writes a row.
+// writeRow writes the cells in the order of outputColumns. The input lengths exclude the group's prefix.
 func (w *writer) writeRow(row *outputRow) error {
 	m := cmp.Or(row.member, &groupMember{})
 	prefix := m.prefixBlocks * w.blockSize

@@ -26,7 +26,7 @@ const (
 type agentStep struct {
 	prompt         []*chatcalls.Message
 	answer, result *chatcalls.Message // result is nil if no tool ran
-	toolName       string             // unless the response has a tool call
+	toolName       string             // used if the answer has no tool call
 	toolMs         float64
 }
 
@@ -61,12 +61,10 @@ func newFormat(name string, readSteps func(*readerkit.Pass, jsonrow.Value) []age
 		agent := taskgraph.Start(p, t, names.Unique(p, stem(p.At.File)), trace.Untimed())
 		var thread chatcalls.Thread
 		for _, s := range steps {
-			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown),
-				s.prompt, nil, s.answer)
+			thread.Add(p, agent.Call(p.Call("", 0, 0), taskgraph.Unknown), s.prompt, nil, s.answer)
 			if s.result != nil {
 				tool, args := s.answer.ToolCall(s.result.ToolCallID)
-				d := p.Details(agent.Run(taskgraph.Tool,
-					cmp.Or(tool, s.toolName), math.NaN(), s.toolMs))
+				d := p.Details(agent.Run(taskgraph.Tool, cmp.Or(tool, s.toolName), math.NaN(), s.toolMs))
 				d.Args, d.Result = args, s.result.Content
 			}
 		}

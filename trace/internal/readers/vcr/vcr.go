@@ -36,11 +36,7 @@ func Open(inputs []*trace.Input, o readerkit.Options) (trace.Trace, error) {
 }
 
 func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
-	n := p.Call(
-		p.RowName(),
-		v.Get("prompt_tokens").Tokens(),
-		v.Get("output_tokens").Tokens(),
-	)
+	n := p.Call(p.RowName(), v.Get("prompt_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	n.Input = p.Blocks(blockIDs(p, v, n.InputTokens), n.InputTokens, 0)
 	readerkit.PadPrompt(&n)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
@@ -73,8 +69,8 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 	return nil
 }
 
-// blockIDs reads the block hashes. They cover only the placeholder tokens of images, whose
-// positions are not recorded, so a prompt shares blocks only with those of the same mm_hashes.
+// blockIDs reads the block hashes. The hashes cover an image's placeholder tokens but not its content, and its position
+// is not recorded. So a prompt shares blocks only with prompts that have the same mm_hashes.
 func blockIDs(p *readerkit.Pass, v jsonrow.Value, tokens int32) []uint64 {
 	ids := p.BlockIDs(v.Opt("block_hashes"), tokens)
 	if media := readerkit.Texts(v.Opt("mm_hashes")); len(media) > 0 {

@@ -102,9 +102,9 @@ func (c conversationReader) blockIDs(v jsonrow.Value, tokens int32) []uint64 {
 	return c.BlockIDs(v, tokens)
 }
 
-// addSubAgent adds a sub-agent. In kv-cache-tester's files its t is when its result arrived:
-// it started duration_ms earlier, and nested times count from there. In SemiAnalysis's
-// files t is its start, and nested times are on the conversation's clock.
+// addSubAgent adds a sub-agent, whose field t is passed as atMs. In kv-cache-tester's files, t is when the result
+// arrived: the sub-agent started duration_ms earlier, and nested times count from there. In SemiAnalysis's files, t is
+// the start, and nested times are on the conversation's clock.
 func (c conversationReader) addSubAgent(parent *taskgraph.Owner, entry jsonrow.Value, atMs float64) {
 	child := parent.Spawn(parent.Session() + "/" + entry.Get("agent_id").Name())
 	durationMs, entries := entry.Opt("duration_ms").Millis(), entry.Get("requests").List()
