@@ -4,11 +4,11 @@
 //	part                          public packages                                  folders of internal
 //	basics                        token setting sse keepalive config/keys          base text files testkit
 //	                              examples integrations/agent
-//	workloads, hardware, figures  trace arrival tokenize synth workload latency    models traces
+//	workloads, hardware, metrics  trace arrival tokenize synth workload latency    models traces
 //	                              metrics rundir
-//	facts of runs                                                                  results
+//	analysis of finished runs                                                      results
 //	SIMULATE                      kvcache engine routing fleet cluster simulate    run
-//	what real servers say                                                          servers
+//	real servers' formats                                                          servers
 //	REPLAY                        live record serve
 //	configure                     config explain reprise                           trial
 //	PLAN                          accuracy                                         questions
