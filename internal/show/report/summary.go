@@ -153,7 +153,12 @@ func (rep *Report) outcomeTables() []page.Table {
 
 	t := rep.tableByRun(
 		summaryMetric{summarykey.AccountingOffered, "offered", "count", "requests that were due to be sent"},
-		summaryMetric{summarykey.AccountingCompleted, "completed", "count", "latencies and rates describe only these requests"})
+		summaryMetric{
+			summarykey.AccountingCompleted,
+			"completed",
+			"count",
+			"latencies and rates describe only these requests",
+		})
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		t.Add(rep.rowAcrossRuns(
 			page.Cell{Text: outcomeInWords(kind), Help: kind},
