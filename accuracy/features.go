@@ -39,9 +39,8 @@ func (t *passTimelines) split(v *Value, predicted, slowed *predictions) *Split {
 	}
 
 	// Add up the passes that ran on each call's instance during the phases that the metric covers.
-	includesPrefill, includesDecode :=
-		v.Metric == "ttft" || v.Metric == "request_latency",
-		v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
+	includesPrefill := v.Metric == "ttft" || v.Metric == "request_latency"
+	includesDecode := v.Metric == "tpot" || v.Metric == "itl" || v.Metric == "request_latency"
 	calls := predicted.calls.inStage(v.Stage)
 	for i := range calls {
 		call := &calls[i]
@@ -127,9 +126,8 @@ func FeaturesAt(c *Case, setup roofline.Setup) (Features, bool) {
 		}
 
 		// Recover the measured time, and divide the calibration factors out of the predicted parts.
-		sample.Value, sample.Parts =
-			(split.FrontMs+split.OtherMs+split.PassMs)/o.Slower(),
-			make([]float64, roofline.Groups+1)
+		sample.Value = (split.FrontMs + split.OtherMs + split.PassMs) / o.Slower()
+		sample.Parts = make([]float64, roofline.Groups+1)
 		for g, ms := range split.Pools[0].Parts {
 			sample.Parts[g] = ms / split.Pools[0].Parts.Ms() * (split.PassMs + split.OtherMs) / setup.Factors[g]
 		}

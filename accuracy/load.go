@@ -94,9 +94,8 @@ func (c *Case) loadSpec() (*loadSpec, error) {
 		spec.Concurrency, spec.Requests = c.Concurrency, cmp.Or(c.Requests, promptsPerSlot*c.Concurrency)
 	case c.hasRateStages():
 		spec.Kind, spec.Output = kindSharedPrefix, c.lengthDistribution(c.meanOutput())
-		spec.Groups, spec.Prefix =
-			max(1, int(c.extraNumber("unique_prompts"))),
-			int(c.extraNumber("shared_system_prompt"))
+		spec.Groups = max(1, int(c.extraNumber("unique_prompts")))
+		spec.Prefix = int(c.extraNumber("shared_system_prompt"))
 		spec.Question = c.Input - spec.Prefix
 		spec.PerGroup = int(c.extraNumber("users_per_prompt")) // inference-perf cycles through one list of prompts
 		spec.Stages, err = c.parseStages()

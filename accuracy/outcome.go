@@ -123,9 +123,8 @@ func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
 			outcomes[i].LeftOut = fmt.Sprintf("%s of %s: nothing to compare with", v.Name(), c.Mode)
 		default:
 			outcomes[i].Predicted = predicted
-			outcomes[i].WaveMs, outcomes[i].SteadyMs =
-				predictor.predictions.waveTTFTMs,
-				predictor.predictions.steadyTTFTMs
+			outcomes[i].WaveMs = predictor.predictions.waveTTFTMs
+			outcomes[i].SteadyMs = predictor.predictions.steadyTTFTMs
 			if predictor.timelines != nil {
 				outcomes[i].Split = predictor.timelines.split(&v, predictor.predictions, predictor.slowedPredictions)
 			}

@@ -91,9 +91,8 @@ func (l *loadSpec) validate() error {
 		}
 		shortest = float64(l.Question)
 	case kindSessions:
-		calls, shortest =
-			float64(l.Sessions)*float64(1+len(l.Added)),
-			float64(slices.Min(append([]int{l.First}, l.Added...)))
+		calls = float64(l.Sessions) * float64(1+len(l.Added))
+		shortest = float64(slices.Min(append([]int{l.First}, l.Added...)))
 	case kindRounds:
 		if l.Parallel < 1 {
 			return usererr.Invalid("the number of calls at once", l.Parallel, "at least 1")
@@ -293,9 +292,8 @@ func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 			}
 
 			// A later turn extends the previous turn's prompt and output, and is sent once the tool has run.
-			node.Input, node.Output =
-				trace.PrivatePrompt(node.ID, added),
-				trace.Generated(node.ID, int(node.OutputTokens))
+			node.Input = trace.PrivatePrompt(node.ID, added)
+			node.Output = trace.Generated(node.ID, int(node.OutputTokens))
 			if turn > 0 {
 				node.Input, node.Keep = context.Extend(context.Len(), node.Input), int32(context.Len())
 				node.After = []trace.Edge{{From: node.Extends, Trigger: trace.Completion, DelayMs: l.ToolMs}}

@@ -144,9 +144,8 @@ func (list callResults) aggregate() *Served {
 		served.TPOT = append(served.TPOT, call.tpotMs)
 		served.E2E = append(served.E2E, call.e2eMs)
 		served.Arrival = append(served.Arrival, call.arrivalMs)
-		served.Tokens, served.promptTokens =
-			served.Tokens+int64(call.outputTokens),
-			served.promptTokens+int64(call.inputTokens)
+		served.Tokens = served.Tokens + int64(call.outputTokens)
+		served.promptTokens = served.promptTokens + int64(call.inputTokens)
 		served.cachedTokens += int64(call.cachedTokens)
 
 		// The pause between stages is no part of the run.

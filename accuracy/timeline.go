@@ -42,9 +42,8 @@ func (t *passTimelines) Passes(in *cluster.Instance, first *latency.Pass, startM
 	timeline := t.byInstance[key]
 	middle.Advance(int64(len(ends) / 2))
 	fractions, ms := pool.groupFractions(&middle), ends[len(ends)-1]-startMs
-	timeline.startMs, timeline.cumulativeMs =
-		append(timeline.startMs, startMs),
-		append(timeline.cumulativeMs, timeline.totalMs)
+	timeline.startMs = append(timeline.startMs, startMs)
+	timeline.cumulativeMs = append(timeline.cumulativeMs, timeline.totalMs)
 	addScaled(&timeline.totalMs, fractions, ms)
 	addScaled(&pool.totalMs, fractions, ms)
 }

@@ -123,9 +123,8 @@ func sessionTrace(turns int) traceSource {
 			added := tokens / turns
 			start, extends := fmt.Sprintf(`"not_before_ms":%d`, 200*k), ""
 			if turn > 0 {
-				start, extends =
-					fmt.Sprintf(`"after":[{"id":"c%d"}]`, k-1),
-					fmt.Sprintf(`"extends":"c%d","keep":%d,`, k-1, turn*added)
+				start = fmt.Sprintf(`"after":[{"id":"c%d"}]`, k-1)
+				extends = fmt.Sprintf(`"extends":"c%d","keep":%d,`, k-1, turn*added)
 			}
 
 			fmt.Fprintf(w,

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	judge "github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -108,7 +108,7 @@ func (s *Study) missesSLO(a *Attainment, window int) bool {
 	}
 	_, lowest := a.windows[window].worstAttainment()
 	isJob := s.Configured != nil && s.Configured.Load.IsJob()
-	facts := judge.Facts{
+	facts := slo.Facts{
 		Overloaded: !isJob && a.queues.Stands(window),
 		Lowest:     *cmp.Or(lowest, new(math.NaN())),
 	}

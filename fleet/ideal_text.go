@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
-	judge "github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -138,7 +138,7 @@ func (ideal *Ideal) headline() string {
 	numMissed := len(lists.Filter(ideal.Windows, func(w Window) bool { return w.Missed }))
 	reason := ""
 	if ideal.Configured != nil {
-		reason = human.Sentence(judge.FactsOf(ideal.Configured).Judge(ideal.Attain).Reason())
+		reason = human.Sentence(slo.FactsOf(ideal.Configured).Judge(ideal.Attain).Reason())
 	}
 	if reason != "" && numMissed == 0 {
 		return reason + " No single window shows that, so the sizes below may be too small."

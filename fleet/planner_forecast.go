@@ -51,9 +51,8 @@ func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 	t, predictorName := &p.traffic, *p.LoadPredictor
 	rate := t.requestPredictor.updateForecast(predictorName, t.endInterval()) /
 		float64(p.ThroughputAdjustmentIntervalSeconds)
-	input, output :=
-		int64(math.Ceil(t.inputPredictor.updateForecast(predictorName, t.inputTokens))),
-		int64(math.Ceil(t.outputPredictor.updateForecast(predictorName, t.outputTokens)))
+	input := int64(math.Ceil(t.inputPredictor.updateForecast(predictorName, t.inputTokens)))
+	output := int64(math.Ceil(t.outputPredictor.updateForecast(predictorName, t.outputTokens)))
 	if input == 0 || output == 0 {
 		return poolCounts{}
 	}

@@ -139,9 +139,8 @@ func (p *plannedPool) proposeForThresholds() int {
 
 	n := len(p.ready)
 	smallerSize := max(n-1, p.minSize)
-	grows, shrinks :=
-		peak > t.up || (t.upIsInclusive && peak == t.up),
-		peak < t.down || (t.downIsInclusive && peak == t.down)
+	grows := peak > t.up || (t.upIsInclusive && peak == t.up)
+	shrinks := peak < t.down || (t.downIsInclusive && peak == t.down)
 	switch {
 	case grows:
 		return n + 1

@@ -73,9 +73,8 @@ func readSchedule(s Setup) (Policy, error) {
 	}
 
 	maxSize := optional.Or(s.Max, MaxTarget)
-	timeColumn, targetColumn :=
-		columnOf(t, "time_ms", "at_ms"),
-		columnOf(t, "target", "instances", "num_instances", "replicas")
+	timeColumn := columnOf(t, "time_ms", "at_ms")
+	targetColumn := columnOf(t, "target", "instances", "num_instances", "replicas")
 	var steps Schedule
 	last, lastLine := Step{}, 0
 	for r := range t.Rows() {

@@ -93,9 +93,8 @@ func (r *Replay) countersSince(
 		for i := range counters.isPartial {
 			counted, received := counters.outputTokens[i], collector.outputsByTarget[int32(i)]
 			if r.workers != nil { // it is unknown which worker served a call, so compare the totals
-				counted, received =
-					sumCounts(counters.outputTokens),
-					sumCounts(slices.Collect(maps.Values(collector.outputsByTarget)))
+				counted = sumCounts(counters.outputTokens)
+				received = sumCounts(slices.Collect(maps.Values(collector.outputsByTarget)))
 			}
 			missesTokens := counted >= 0 && counted < received
 

@@ -117,9 +117,8 @@ func (t *Tally) fillClasses(s *Summary) error {
 			E2E:       latencies.E2E,
 		}
 		if t.setup.SLA != nil {
-			classSummary.SLA, classSummary.GoodRate =
-				new(t.setup.SLA.For(name)),
-				ratio(float64(class.goodputCalls), (class.EndMs-class.StartMs)/1000)
+			classSummary.SLA = new(t.setup.SLA.For(name))
+			classSummary.GoodRate = ratio(float64(class.goodputCalls), (class.EndMs-class.StartMs)/1000)
 		}
 		s.PerClass = append(s.PerClass, classSummary)
 	}

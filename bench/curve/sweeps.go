@@ -97,9 +97,8 @@ func loadOf(c *accuracy.Case) *publishedLoad {
 		}
 		v := c.Values[index]
 		metric := max(tpot, slices.Index(metricNames[:], v.Metric))
-		load.latencyMs[metric], load.statistics[metric] =
-			v.Value*cmp.Or(map[string]float64{"s": 1000}[v.Unit], 1),
-			v.Stat
+		load.latencyMs[metric] = v.Value * cmp.Or(map[string]float64{"s": 1000}[v.Unit], 1)
+		load.statistics[metric] = v.Stat
 	}
 
 	hasArrivals := load.clients != 0 || load.rate != 0
@@ -160,9 +159,8 @@ func benchmarkLoads(path string) (loads []*publishedLoad) {
 	for load, latencies := range times {
 		load.numRequests = len(latencies[tpot])
 		load.meanInput = promptTokens[load] / float64(load.numRequests) // a tenth below the nominal length
-		load.latencyMs, load.statistics =
-			[2]float64{fit.Median(latencies[tpot]), fit.Median(latencies[ttft])},
-			[2]string{"median", "median"}
+		load.latencyMs = [2]float64{fit.Median(latencies[tpot]), fit.Median(latencies[ttft])}
+		load.statistics = [2]string{"median", "median"}
 	}
 	return loads
 }
@@ -173,9 +171,8 @@ type loadSweep struct{ loads, otherLengths []*publishedLoad }
 // readSweeps returns at most one sweep for each server: the one with the shortest prompts among those of three or more
 // loads. If -each limits the servers of a publisher, they are chosen by a hash of their names.
 func readSweeps() (sweeps []loadSweep) {
-	tables, benchmarks :=
-		externaldata.Folder(externaldata.MeasurementsVariable),
-		externaldata.Folder(externaldata.BenchmarksVariable)
+	tables := externaldata.Folder(externaldata.MeasurementsVariable)
+	benchmarks := externaldata.Folder(externaldata.BenchmarksVariable)
 	if tables == "" || benchmarks == "" {
 		log.Fatalf("want folders in %s and %s", externaldata.MeasurementsVariable, externaldata.BenchmarksVariable)
 	}

@@ -82,9 +82,8 @@ func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 		tiers.HostBlocks = min(tiers.HostBlocks+tiers.DeviceBlocks, math.MaxInt32)
 	}
 	if resumeBytes > 0 {
-		tiers.Wires.ResumeBlocks, tiers.Split =
-			int32(min(math.Ceil(resumeBytes/tiers.Wires.BlockBytes), 1<<30)),
-			p.TokenBytes()/tokenBytes
+		tiers.Wires.ResumeBlocks = int32(min(math.Ceil(resumeBytes/tiers.Wires.BlockBytes), 1<<30))
+		tiers.Split = p.TokenBytes() / tokenBytes
 	}
 	return tiers
 }

@@ -83,9 +83,8 @@ func readDeepSeekV41(cfg *hfConfig, s *modelShape) {
 	cfg.ignoreEngram()
 	cfg.ignore("candidate_source_layer_id")
 
-	cacheWriters, indexerLayers :=
-		cfg.sourceLayers(s, "kv_source_layer_ids"),
-		cfg.sourceLayers(s, "index_source_layer_ids")
+	cacheWriters := cfg.sourceLayers(s, "kv_source_layer_ids")
+	indexerLayers := cfg.sourceLayers(s, "index_source_layer_ids")
 	index := cfg.readIndexer()
 	reused := &Index{TopK: index.TopK}
 	s.addOverride(func(i int, l *Layer) {

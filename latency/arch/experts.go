@@ -55,9 +55,8 @@ func readDenseThenExperts(cfg *hfConfig, s *modelShape) {
 	// Families give the number of dense layers in different fields. A later field overrides an earlier one.
 	var denseLayers []int
 	cfg.decode("mlp_only_layers", &denseLayers, "a list of layers")
-	s.denseLayers, s.expertHidden =
-		cfg.intOr(len(denseLayers), "first_k_dense_replace"),
-		cfg.intOr(0, "moe_latent_size")
+	s.denseLayers = cfg.intOr(len(denseLayers), "first_k_dense_replace")
+	s.expertHidden = cfg.intOr(0, "moe_latent_size")
 	cfg.expectInt("decoder_sparse_step", 1, "experts in every layer after the dense ones")
 	countLeadingDense(cfg, s, "mlp_layer_types", "dense")
 	if cfg.isList("moe_layer_freq") {

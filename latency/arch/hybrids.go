@@ -40,9 +40,8 @@ func readNemotronH(cfg *hfConfig, s *modelShape) {
 	experts := cfg.intOr(0, "n_routed_experts")
 	topK := cfg.intOr(0, "num_experts_per_tok")
 	width := cfg.intOr(0, "moe_intermediate_size")
-	sharedWidth, latentWidth :=
-		cfg.intOr(1, "n_shared_experts")*cfg.intOr(0, "moe_shared_expert_intermediate_size"),
-		cfg.intOr(0, "moe_latent_size")
+	sharedWidth := cfg.intOr(1, "n_shared_experts") * cfg.intOr(0, "moe_shared_expert_intermediate_size")
+	latentWidth := cfg.intOr(0, "moe_latent_size")
 	if numFFNs > s.denseLayers {
 		s.numExperts = experts
 		s.topK = topK

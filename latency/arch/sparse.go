@@ -35,12 +35,10 @@ func (c *hfConfig) readLatent(prefix string) *Latent {
 
 // latentOverrides returns a copy of l, overridden by the MLA fields that the config has under prefix.
 func (c *hfConfig) latentOverrides(prefix string, l Latent) *Latent {
-	l.QueryRank, l.KVRank =
-		c.intOr(l.QueryRank, prefix+"q_lora_rank"),
-		c.intOr(l.KVRank, prefix+"kv_lora_rank")
-	l.Nope, l.Rope =
-		c.intOr(l.Nope, prefix+"qk_nope_head_dim"),
-		c.intOr(l.Rope, prefix+"qk_rope_head_dim")
+	l.QueryRank = c.intOr(l.QueryRank, prefix+"q_lora_rank")
+	l.KVRank = c.intOr(l.KVRank, prefix+"kv_lora_rank")
+	l.Nope = c.intOr(l.Nope, prefix+"qk_nope_head_dim")
+	l.Rope = c.intOr(l.Rope, prefix+"qk_rope_head_dim")
 	l.Value = c.intOr(l.Value, prefix+"v_head_dim")
 	c.ignore(prefix + "qk_head_dim")
 	return &l

@@ -36,9 +36,8 @@ func readGemma4(cfg *hfConfig, s *modelShape) {
 	embedding := cfg.intOr(0, "hidden_size_per_layer_input")
 	s.otherParams = int64(s.numLayers) * int64(embedding) * int64(cfg.intOr(s.vocabSize, "vocab_size_per_layer_input"))
 
-	firstSharedLayer, hasDoubleWideMLP :=
-		s.numLayers-cfg.intOr(0, "num_kv_shared_layers"),
-		cfg.boolOr("use_double_wide_mlp", false)
+	firstSharedLayer := s.numLayers - cfg.intOr(0, "num_kv_shared_layers")
+	hasDoubleWideMLP := cfg.boolOr("use_double_wide_mlp", false)
 	s.addOverride(func(i int, l *Layer) {
 		l.Attention.SharedKV = i >= firstSharedLayer
 		if hasDoubleWideMLP && i >= firstSharedLayer {

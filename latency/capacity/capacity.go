@@ -127,9 +127,8 @@ func planByScheme(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
 // every sequence, or treating all layers as full attention. The second wins with many sequences,
 // little memory or no full-attention layer.
 func planReserved(d *work.Deployment, gpu *hardware.GPU, s Settings) Breakdown {
-	windowsReserved, fullAttention :=
-		divideMemory(d, gpu, s, hasSmallWindow, s.MaxSeqs),
-		divideMemory(d, gpu, s, reserveNoWindow, s.MaxSeqs)
+	windowsReserved := divideMemory(d, gpu, s, hasSmallWindow, s.MaxSeqs)
+	fullAttention := divideMemory(d, gpu, s, reserveNoWindow, s.MaxSeqs)
 	if windowsReserved.Blocks > fullAttention.Blocks {
 		return windowsReserved
 	}

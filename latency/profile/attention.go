@@ -25,9 +25,8 @@ func addAttentionKernel(ops *Operators, r *table.Row) {
 	}
 
 	key := kernelKey{cacheFormat: format.Name, headDim: r.Int("head_dim"), window: r.OptionalInt("window_size")}
-	size, length :=
-		Size{r.Number("batch_size"), r.Number("num_heads"), r.Number("num_key_value_heads")},
-		r.Number("isl")
+	size := Size{r.Number("batch_size"), r.Number("num_heads"), r.Number("num_key_value_heads")}
+	length := r.Number("isl")
 	if size[2] == 0 {
 		size[2] = size[1]
 	}
@@ -98,9 +97,8 @@ func (ops *Operators) kernelUs(o *work.Op) (us float64, origin latency.Provenanc
 	if ok && o.Class == work.ContextAttention && o.Shape.Before > 0 {
 		promptShape := o.Shape
 		promptShape.New, promptShape.Before = length, 0
-		chunkOp, promptOp :=
-			work.AttentionOp(o.Class, o.Format, o.Shape),
-			work.AttentionOp(o.Class, o.Format, promptShape)
+		chunkOp := work.AttentionOp(o.Class, o.Format, o.Shape)
+		promptOp := work.AttentionOp(o.Class, o.Format, promptShape)
 		us *= speedOfLightUs(&chunkOp, ops.gpu) / speedOfLightUs(&promptOp, ops.gpu)
 		origin = max(origin, latency.Interpolated)
 	}

@@ -77,9 +77,8 @@ func (m *Model) compileAttention(r *work.Rates) attentionCost {
 func (m *Model) compileRate(r *work.Rate, times float64) kernelCost {
 	law := m.laws[lawKey{r.Class, r.Format.Name, r.Family}]
 	factor := m.factors[groupByClass[r.Class]]
-	flopMs, byteMs :=
-		times*1e3/m.gpu.Peak((&work.Op{Class: r.Class, Format: r.Format}).Unit()),
-		times*1e3/m.gpu.Bandwidth
+	flopMs := times * 1e3 / m.gpu.Peak((&work.Op{Class: r.Class, Format: r.Format}).Unit())
+	byteMs := times * 1e3 / m.gpu.Bandwidth
 	return kernelCost{
 		Rate:         *r,
 		law:          law,
@@ -187,9 +186,8 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 	reach, ms := s.Within(a.window), 0.0
 	reads := reach.Decode
 	if r := &a.prefill; s.PrefillNew > 0 {
-		bytes, paidPairs :=
-			r.bytes(reach.Prefill, s.PrefillNew),
-			r.law.Pairs(reach.Pairs, s.PrefillNew, s.Deepest(a.window), a.heads)
+		bytes := r.bytes(reach.Prefill, s.PrefillNew)
+		paidPairs := r.law.Pairs(reach.Pairs, s.PrefillNew, s.Deepest(a.window), a.heads)
 		ms += r.ms(r.PairFLOPs*reach.Pairs, bytes, r.PairFLOPs*paidPairs, bytes) + a.expand.ms(reach.Prefill)
 		reads *= a.rereads
 	}
@@ -200,9 +198,8 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 	}
 
 	if r := &a.indexer; r.law != nil {
-		flops, bytes :=
-			r.PairFLOPs*s.IndexPairs(a.queryShards, a.window),
-			r.bytes(s.PrefillBefore+s.PrefillNew+s.DecodeContext, 0)
+		flops := r.PairFLOPs * s.IndexPairs(a.queryShards, a.window)
+		bytes := r.bytes(s.PrefillBefore+s.PrefillNew+s.DecodeContext, 0)
 		ms += r.ms(flops, bytes, flops, bytes)
 	}
 	return ms

@@ -65,9 +65,8 @@ func (m *Model) expertLayerMs(pairs, distinct, tokens float64) float64 {
 	}
 
 	e, f := m.expertCost, &m.factors
-	compute, memory :=
-		e.perPair.Compute*pairs,
-		float64(e.perPair.Memory*pairs)+float64(e.perExpert.Memory*distinct)
+	compute := e.perPair.Compute * pairs
+	memory := float64(e.perPair.Memory*pairs) + float64(e.perExpert.Memory*distinct)
 	ms := float64(f[Rest]*e.law.LaunchMs) +
 		kernel.Overlap(f[e.computeGroup]*compute, f[ExpertReads]*memory) +
 		float64(f[e.sortGroup]*e.perPair.Side*pairs)

@@ -80,9 +80,8 @@ func (d *Deployment) gqaRates(l *arch.Layer) Rates {
 		Heads:   int(shardSize(a.Heads, tp)),
 		KVHeads: int(d.kvHeads(a)),
 	}
-	rates.Decode.Class, rates.Decode.Family =
-		DecodeAttention,
-		decodeFamily(a.HeadDim, rates.Heads*d.ContextShards(a), rates.KVHeads)
+	rates.Decode.Class = DecodeAttention
+	rates.Decode.Family = decodeFamily(a.HeadDim, rates.Heads*d.ContextShards(a), rates.KVHeads)
 	if d.UnpackedDecode {
 		rates.Rereads = rereadFactor(float64(a.Heads) / float64(a.KVHeads))
 	}

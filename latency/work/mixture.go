@@ -37,9 +37,8 @@ func (x Mixture) String() string {
 // pseudo-random expert order, because real and random tokens favour unrelated experts.
 func (x Mixture) Curve(r Routing) *latency.RoutingProfile {
 	profile := &latency.RoutingProfile{}
-	prefill, decode :=
-		popularityCurve(x.Experts, x.TopK, r.Prefill),
-		popularityCurve(x.Experts, x.TopK, r.Decode)
+	prefill := popularityCurve(x.Experts, x.TopK, r.Prefill)
+	decode := popularityCurve(x.Experts, x.TopK, r.Decode)
 	for l := range x.Layers {
 		p, d := make([]float64, x.Experts), make([]float64, x.Experts)
 

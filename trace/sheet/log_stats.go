@@ -111,9 +111,8 @@ func (s *logStats) add(row *logRow) {
 	}
 
 	if row.cachedTokens >= 0 {
-		s.numWithCachedCount, s.cachedTokens =
-			s.numWithCachedCount+1,
-			s.cachedTokens+int64(min(row.cachedTokens, row.inputTokens))
+		s.numWithCachedCount = s.numWithCachedCount + 1
+		s.cachedTokens = s.cachedTokens + int64(min(row.cachedTokens, row.inputTokens))
 	}
 	if row.lacksCounts {
 		s.numLackingCounts++

@@ -149,9 +149,8 @@ func (e *fileExport) commonLines(other *fileExport) (lines []int32) {
 	}
 
 	// Both lists are sorted by content and time, so one merge pass finds the equal rows.
-	rows, otherRows :=
-		e.rowsBetween(fromMs-slackMs, toMs+slackMs, other),
-		other.rowsBetween(fromMs-slackMs, toMs+slackMs, e)
+	rows := e.rowsBetween(fromMs-slackMs, toMs+slackMs, other)
+	otherRows := other.rowsBetween(fromMs-slackMs, toMs+slackMs, e)
 	maxMatches := min(len(e.rowsBetween(fromMs, toMs, other)), len(other.rowsBetween(fromMs, toMs, e)))
 	contents := map[uint64]bool{}
 	for len(rows) > 0 && len(otherRows) > 0 {

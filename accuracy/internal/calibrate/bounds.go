@@ -74,9 +74,8 @@ func (f *jointFit) findBounds() {
 			}
 
 			if i, ok := indexByKey[string(key)]; ok {
-				f.bounds[i].floor, f.bounds[i].ceiling =
-					max(f.bounds[i].floor, floor),
-					min(f.bounds[i].ceiling, ceiling)
+				f.bounds[i].floor = max(f.bounds[i].floor, floor)
+				f.bounds[i].ceiling = min(f.bounds[i].ceiling, ceiling)
 			} else {
 				indexByKey[string(key)], f.bounds = len(f.bounds), append(f.bounds, factorBound{c, g, floor, ceiling})
 			}

@@ -163,9 +163,8 @@ func (d *fitData) addSample(row int, outcome *accuracy.Outcome) {
 			parts[g] /= pool.Parts.Ms() * pool.Setup.Factors[g]
 		}
 		scope.Source = outcome.Case.Origin()
-		sample.Pools, sample.Powers =
-			append(sample.Pools, d.assignToCell(pool.Setup, scope, parts[:])),
-			append(sample.Powers, pool.Power)
+		sample.Pools = append(sample.Pools, d.assignToCell(pool.Setup, scope, parts[:]))
+		sample.Powers = append(sample.Powers, pool.Power)
 	}
 	sample.Front.Cell = sample.Pools[0].Cell
 	if split.FrontMs > 0 {

@@ -92,9 +92,8 @@ func (f *jointFit) lnSample(s *timeSample) (float64, []cellSlopes) {
 func (f *jointFit) linearise(sigmaScale float64) {
 	f.normalMatrix, f.gradient = linear.Square(len(f.unknowns)), make([]float64, len(f.unknowns))
 	for i, term := range f.unknowns {
-		f.normalMatrix[i][i], f.gradient[i] =
-			1/(term.priorWidth*term.priorWidth),
-			term.lnFactor/(term.priorWidth*term.priorWidth)
+		f.normalMatrix[i][i] = 1 / (term.priorWidth * term.priorWidth)
+		f.gradient[i] = term.lnFactor / (term.priorWidth * term.priorWidth)
 	}
 
 	// A sample is reweighted as under Student's t: the larger its residual, the less it counts.

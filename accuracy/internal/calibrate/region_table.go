@@ -16,9 +16,8 @@ func regionTable(measured []calibration.Deployment) []byte {
 		kind := calibration.Deployment{Scope: d.Scope, Traits: d.Traits}
 		kind.Engine, kind.Format = d.Family(), ""
 		key := kind.Cells()
-		kind.GPUs, kind.Prompt =
-			max(d.GPUs, largest[key].GPUs),
-			max(d.Prompt, largest[key].Prompt)
+		kind.GPUs = max(d.GPUs, largest[key].GPUs)
+		kind.Prompt = max(d.Prompt, largest[key].Prompt)
 		largest[key] = kind
 	}
 

@@ -292,9 +292,8 @@ func Read(path string) (rows []Row, err error) {
 			LeftOut:    r.Text("left_out"),
 		}
 		for fitVariant, name := range fitVariantColumns {
-			row.Ratios[fitVariant], row.Verdicts[fitVariant] =
-				r.Number(name),
-				cmp.Compare(r.Number(name+"_verdict"), 0)
+			row.Ratios[fitVariant] = r.Number(name)
+			row.Verdicts[fitVariant] = cmp.Compare(r.Number(name+"_verdict"), 0)
 		}
 		rows = append(rows, row)
 	}

@@ -184,9 +184,8 @@ func SplitLatency(r *runs.Run, detail Detail, rows []int32) (means PartMeans) {
 
 	// A simulation's queue_ms includes the wait for KV loads, which is a part of its own.
 	if detail >= detailPhases && !r.IsLive() {
-		partsNs[partKVLoads], partsNs[partKVTransfer] =
-			queuedLoadsNs(r, rows),
-			sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
+		partsNs[partKVLoads] = queuedLoadsNs(r, rows)
+		partsNs[partKVTransfer] = sum("reserve_ms") + sum("transfer_ms") + sum("decode_queue_ms")
 		partsNs[partQueue] = sum("queue_ms") - partsNs[partKVLoads]
 		partsNs[partKVLoads] += sum("prefetch_ms") // a prefetch precedes the submission
 		partsNs[partRouting] -= sum("prefetch_ms")

@@ -30,9 +30,8 @@ func (r *comparedRun) computeCoverage() {
 	}
 	r.numLostWithoutRow = int(r.Lost)
 	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
-	cutOffMs, windowEndMs :=
-		r.Figure(summarykey.TasksProfileCutOffMs),
-		r.StartMs+float64(1000*runs.Number(r.Setting("metrics.window_s"))) // or NaN
+	cutOffMs := r.Figure(summarykey.TasksProfileCutOffMs)
+	windowEndMs := r.StartMs + float64(1000*runs.Number(r.Setting("metrics.window_s"))) // or NaN
 
 	// Find the longest E2E, and the earliest arrival among the requests that completed after the warm-up.
 	maxE2EMs, firstArrivalMs := 0.0, math.Inf(1)

@@ -68,9 +68,8 @@ func (c *comparison) estimate(f *Figure, lostAsInfinite bool) *Estimate {
 			e.Verdict = NotMeasured
 			e.Reason = r.whyMissing(f, lostAsInfinite)
 		}
-		resampled[r.side], e.runValues[r.side] =
-			append(resampled[r.side], value),
-			append(e.runValues[r.side], value.All)
+		resampled[r.side] = append(resampled[r.side], value)
+		e.runValues[r.side] = append(e.runValues[r.side], value.All)
 	}
 
 	e.Base, e.New = Number(stats.GeometricMean(e.runValues[0])), Number(stats.GeometricMean(e.runValues[1]))

@@ -304,9 +304,8 @@ func (r *resolver) applyGPUDefaults() error {
 	e := &r.Engine
 	defaults := engine.Defaults()
 	maxTokens := r.tokenBudgetSetting()
-	blockSize, maxSeqs :=
-		newGPUSetting(r, "block_size", &e.BlockSize, defaults.BlockSize),
-		newGPUSetting(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
+	blockSize := newGPUSetting(r, "block_size", &e.BlockSize, defaults.BlockSize)
+	maxSeqs := newGPUSetting(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
 	utilization := newGPUSetting(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
 
 	// The utilization of a measured server counts as the user's, unless the user has set one.

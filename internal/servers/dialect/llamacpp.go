@@ -25,9 +25,8 @@ var LlamaCpp = &Dialect{
 	},
 	Pages: []string{"/props"},
 	describePage: func(page gjson.Result, a *About) bool {
-		a.Context, a.Vocabulary =
-			cmp.Or(intOrZero(page.Get("n_ctx")), a.Context),
-			cmp.Or(intOrZero(page.Get("n_vocab")), a.Vocabulary)
+		a.Context = cmp.Or(intOrZero(page.Get("n_ctx")), a.Context)
+		a.Vocabulary = cmp.Or(intOrZero(page.Get("n_vocab")), a.Vocabulary)
 		if kind := page.Get("vocab_type").Int(); kind == llamaSentencePiece || kind == llamaBPE {
 			a.SpellsBytes = true
 		}

@@ -171,9 +171,8 @@ func (s *timeSet) warning() TimingWarning {
 		remedy = "Check that a real model answered, because a mock's times say nothing of a server."
 	}
 
-	ttftMs, tokenMs :=
-		Quantiles(s.times, 0.5).TTFTMs,
-		quantile(s.perTokenMs, 0.5, func(ms float64) float64 { return ms })
+	ttftMs := Quantiles(s.times, 0.5).TTFTMs
+	tokenMs := quantile(s.perTokenMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
 	case s.numReversed > len(s.times):
 		return TimingWarning{

@@ -64,9 +64,8 @@ func (c *Command) FollowMounts(mounts []Mount) {
 	}
 
 	// Without a config.json, only the names in the two paths can identify the checkpoint.
-	containerInfo, sourceInfo :=
-		parseCheckpointPath(containerPath),
-		parseCheckpointPath(variableFolder.ReplaceAllString(source, ""))
+	containerInfo := parseCheckpointPath(containerPath)
+	sourceInfo := parseCheckpointPath(variableFolder.ReplaceAllString(source, ""))
 	c.mountedFormats = sourceInfo.formats
 	chosenName := containerInfo.completedBy(sourceInfo)
 	containerName, _ := arch.Match(containerPath)

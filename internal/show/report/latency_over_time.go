@@ -102,9 +102,8 @@ func binnedQuantiles(timesMs, values []float64, quantile, fromMs, toMs float64) 
 		if bin != nil {
 			slices.Sort(bin)
 			centerMs := fromMs + float64((float64(k)+0.5)*binMs)
-			line, band =
-				append(line, [2]float64{centerMs, stats.Quantile(bin, quantile)}),
-				append(band, [2]float64{centerMs, stats.Quantile(bin, 0.5)})
+			line = append(line, [2]float64{centerMs, stats.Quantile(bin, quantile)})
+			band = append(band, [2]float64{centerMs, stats.Quantile(bin, 0.5)})
 		}
 	}
 

@@ -137,9 +137,8 @@ func downsample(timesMs, values []float64, fromMs, toMs float64) (means, band []
 	}
 
 	for _, b := range bins {
-		means, band =
-			append(means, [2]float64{b.sumMs / b.n, b.sum / b.n}),
-			append(band, [2]float64{b.sumMs / b.n, b.high})
+		means = append(means, [2]float64{b.sumMs / b.n, b.sum / b.n})
+		band = append(band, [2]float64{b.sumMs / b.n, b.high})
 	}
 	for _, b := range slices.Backward(bins) {
 		band = append(band, [2]float64{b.sumMs / b.n, b.low})

@@ -55,9 +55,8 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 	hasLocalIDs := func(t trace.Trace) bool {
 		return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal
 	}
-	printerA, printerB :=
-		newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b)),
-		newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b))
+	printerA := newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b))
+	printerB := newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b))
 	err = trace.Each(b, func(t *trace.Task) error {
 		other := unmatched[t.ID]
 		if other == nil {

@@ -61,9 +61,8 @@ func (p *Pool) newTimeline(conversations []conversation, blockMs float64) timeli
 // thin out the load. In that case the start wraps around within the part of the span that leaves room for all of c.
 func (t *timeline) shiftWithinSpan(p *Pool, c conversation, shiftMs float64) float64 {
 	startMs, lastMs := p.spanOf(c)
-	roomMs, atMs :=
-		float64(float64(len(t.blocks))*t.blockMs)-(lastMs-startMs),
-		startMs+shiftMs-t.firstMs
+	roomMs := float64(float64(len(t.blocks))*t.blockMs) - (lastMs - startMs)
+	atMs := startMs + shiftMs - t.firstMs
 	if len(c) == 1 || !(atMs > roomMs && roomMs > 0) {
 		return shiftMs
 	}

@@ -60,9 +60,8 @@ func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Cal
 	}
 	if conv.Keep > 0 {
 		conv.Extends = prev.id
-		conv.System, conv.Tools =
-			r.sharedTextIfChanged(talk.System, prev.call.Talk.System),
-			r.sharedTextIfChanged(talk.Offered, prev.call.Talk.Offered)
+		conv.System = r.sharedTextIfChanged(talk.System, prev.call.Talk.System)
+		conv.Tools = r.sharedTextIfChanged(talk.Offered, prev.call.Talk.Offered)
 	} else {
 		conv.System, conv.Tools = r.sharedText(talk.System.Digest), r.sharedText(talk.Offered.Digest)
 	}

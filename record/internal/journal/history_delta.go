@@ -68,9 +68,8 @@ func (h *ChatHistory) Joined() *ChatHistory {
 	messagesEnd, answersEnd := len(roles), len(joined.Answers)
 	// Fill the lists from their ends: each conversation has its own last part, and its base has what comes before.
 	for part := h; part != nil && messagesEnd+answersEnd > 0; part = part.base {
-		messagesStart, answersStart :=
-			min(part.Len()-len(part.Roles), messagesEnd),
-			min(part.numToolResults()-len(part.Answers), answersEnd)
+		messagesStart := min(part.Len()-len(part.Roles), messagesEnd)
+		answersStart := min(part.numToolResults()-len(part.Answers), answersEnd)
 		copy(joined.Chain[messagesStart:messagesEnd], part.Chain)
 		copy(roles[messagesStart:messagesEnd], part.Roles)
 		copy(joined.Answers[answersStart:answersEnd], part.Answers)

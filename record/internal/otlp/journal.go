@@ -220,9 +220,8 @@ func (b *journalBuilder) addToolRun(span *Span) {
 	}
 	end := &journal.Mark{Kind: journal.ToolEnd, Ms: b.relativeMs(span.EndNs), Tool: id}
 	if !b.redacted {
-		start.Args, end.Result =
-			chathistory.JSON(span.stringAttr("gen_ai.tool.call.arguments")),
-			chathistory.JSON(span.stringAttr("gen_ai.tool.call.result"))
+		start.Args = chathistory.JSON(span.stringAttr("gen_ai.tool.call.arguments"))
+		end.Result = chathistory.JSON(span.stringAttr("gen_ai.tool.call.result"))
 	}
 
 	b.add(journal.Entry{Mark: start})

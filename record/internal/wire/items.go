@@ -106,9 +106,8 @@ func (r *Request) parseInputItems(input gjson.Result) {
 			turn.assistant.addToRest(item)
 		}
 
-		turn.rawItems, turn.hasModelOutput =
-			append(turn.rawItems, item.Raw),
-			turn.hasModelOutput || author != housekeeping
+		turn.rawItems = append(turn.rawItems, item.Raw)
+		turn.hasModelOutput = turn.hasModelOutput || author != housekeeping
 		return true
 	})
 	r.flushTurn(&turn)

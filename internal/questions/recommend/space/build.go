@@ -247,9 +247,8 @@ func (b *spaceBuilder) isOtherRouter(router gridPoint) bool {
 
 // addPairs adds a shape for each prefill part with each decode part.
 func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes []gridPoint) {
-	prefillParts, decodeParts :=
-		b.buildParts(shared, PrefillSection, prefills),
-		b.buildParts(shared, DecodeSection, decodes)
+	prefillParts := b.buildParts(shared, PrefillSection, prefills)
+	decodeParts := b.buildParts(shared, DecodeSection, decodes)
 	for _, router := range routers {
 		for _, withoutRouter := range prefillParts {
 			prefill := *withoutRouter

@@ -45,9 +45,8 @@ func (s *Scope) isAdvisory(b *config.Base, router gridPoint, labels Labels) bool
 // whether no real router can combine that policy with mode in the other pool.
 func conflictsWithOtherPool(b *config.Base, mode string) bool {
 	cluster := &b.Written().Cluster
-	hasPrefillRouter, hasDecodeRouter :=
-		b.Mentions(tunable.PoolKey(PrefillSection, tunable.Router)),
-		b.Mentions(tunable.PoolKey(DecodeSection, tunable.Router))
+	hasPrefillRouter := b.Mentions(tunable.PoolKey(PrefillSection, tunable.Router))
+	hasDecodeRouter := b.Mentions(tunable.PoolKey(DecodeSection, tunable.Router))
 	switch {
 	case !isPair(b) || hasPrefillRouter == hasDecodeRouter:
 		return false

@@ -122,9 +122,8 @@ func checkPrices(shapes []*Shape, hasPrices bool) error {
 	}
 
 	// Fleets are compared by their GPU counts only if there is one GPU type and no price at all.
-	gpus, unpriced =
-		slices.Compact(slices.Sorted(slices.Values(gpus))),
-		slices.Compact(slices.Sorted(slices.Values(unpriced)))
+	gpus = slices.Compact(slices.Sorted(slices.Values(gpus)))
+	unpriced = slices.Compact(slices.Sorted(slices.Values(unpriced)))
 	if unpriced != nil && (hasPrices || len(gpus) > 1) {
 		return usererr.Missing("price for "+usererr.And(unpriced)).
 			Remedy("Give the price of a GPU-hour for each type, such as --price %s=2.50.", unpriced[0])

@@ -101,9 +101,8 @@ func (s *playOrdinals) parse(p *readerkit.Pass, v jsonrow.Value, row *taskgraph.
 			edge.Trigger = trace.Dispatch
 			dependency.Opt("relation").Word("spawn")
 		}
-		row.Sources, row.Node.After =
-			append(row.Sources, dependency.Get("request_id").Name()),
-			append(row.Node.After, edge)
+		row.Sources = append(row.Sources, dependency.Get("request_id").Name())
+		row.Node.After = append(row.Node.After, edge)
 	}
 
 	field, ordinal := v.Opt("source_play_ordinal"), playOrdinal{-1, p.At}

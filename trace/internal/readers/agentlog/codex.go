@@ -297,9 +297,8 @@ func (p *codexParser) closeCall(
 	call.tokens = tokens
 	p.openCall = nil
 	p.lastCall = call
-	p.currentAgent.calls, p.callsByAgent[p.currentAgent] =
-		append(p.currentAgent.calls, &call.modelCall),
-		append(p.callsByAgent[p.currentAgent], call)
+	p.currentAgent.calls = append(p.currentAgent.calls, &call.modelCall)
+	p.callsByAgent[p.currentAgent] = append(p.callsByAgent[p.currentAgent], call)
 	return call
 }
 

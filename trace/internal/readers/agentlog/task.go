@@ -112,9 +112,8 @@ func newTrace(header trace.Header, report trace.Report, sessions []*session) tra
 		report.Independent = report.Independent && len(t.Nodes) == 1
 		for i := range t.Nodes {
 			n := &t.Nodes[i]
-			report.InputTokens, report.OutputTokens =
-				report.InputTokens+int64(n.InputTokens),
-				report.OutputTokens+int64(n.OutputTokens)
+			report.InputTokens = report.InputTokens + int64(n.InputTokens)
+			report.OutputTokens = report.OutputTokens + int64(n.OutputTokens)
 			header.Extended = header.Extended || n.Keep > 0
 
 			hasBlocks := func(l token.Leaf) bool { return l.BlockIDs != nil }

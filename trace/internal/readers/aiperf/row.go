@@ -102,9 +102,8 @@ func readBranches(v jsonrow.Value, turnIndex, numTurns int) (branches []branch) 
 	for _, spawn := range v.Opt("spawns").List() {
 		children, joinAt := []jsonrow.Value{spawn}, 0
 		if spawn.IsObject() {
-			children, joinAt =
-				spawn.Get("children").List(),
-				int(spawn.Opt("join_at").Int(int64(turnIndex+1), int64(numTurns-1)))
+			children = spawn.Get("children").List()
+			joinAt = int(spawn.Opt("join_at").Int(int64(turnIndex+1), int64(numTurns-1)))
 		}
 		for _, child := range children {
 			// By default, the next turn waits for a spawned session.

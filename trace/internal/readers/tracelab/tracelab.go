@@ -68,9 +68,8 @@ func parseCells(p *readerkit.Pass, c *readerkit.Cells, r *round) error {
 	r.session = cmp.Or(c.Text("session_id"), c.Text("id"))
 	r.index = c.Count("round_idx")
 	r.prefixTokens = c.Count("prefix_len")
-	r.call, r.startMs =
-		p.Call("", c.Count("input_len"), c.Count("output_len")),
-		readerkit.FirstKnown(c.Time("arrival_time", 1), 0)
+	r.call = p.Call("", c.Count("input_len"), c.Count("output_len"))
+	r.startMs = readerkit.FirstKnown(c.Time("arrival_time", 1), 0)
 
 	if ms := c.Time("tool_wait_after_ms", 1); ms > 0 {
 		r.tools = []toolRun{{"", math.NaN(), ms}}
@@ -100,9 +99,8 @@ func parse(p *readerkit.Pass, v jsonrow.Value, r *round) error {
 		if kind == "user_message" || kind == "tool_result" {
 			lastInputMs = readerkit.FirstKnown(max(lastInputMs, ms), lastInputMs, ms)
 		} else {
-			firstOutputMs, endMs =
-				readerkit.FirstKnown(firstOutputMs, ms),
-				readerkit.FirstKnown(max(endMs, ms), endMs, ms)
+			firstOutputMs = readerkit.FirstKnown(firstOutputMs, ms)
+			endMs = readerkit.FirstKnown(max(endMs, ms), endMs, ms)
 		}
 		if kind == "user_message" {
 			r.pauseCause = taskgraph.Person
