@@ -103,7 +103,6 @@ func Read(file string, r io.Reader) ([]*Case, error) {
 	return cases, t.Err()
 }
 
-// caseKey returns the key that groups rows into a case.
 func caseKey(t *table.Table, r *table.Row) string {
 	if run := r.Word("run"); run != "" {
 		return run
@@ -173,8 +172,8 @@ func newCase(r *table.Row) *Case {
 	return c
 }
 
-// multiSourcePublishers lists the publishers that have several sources. Each source's name begins with its publisher's
-// name.
+// multiSourcePublishers lists the publishers that have several sources.
+// Each source's name begins with its publisher's name.
 var multiSourcePublishers = []string{"gpustack", "inferencex", "llm-d", "trtllm", "blis"}
 
 // Origin identifies the publisher who ran the case. AIConfigurator's sample mixes InferenceX's sweeps

@@ -83,7 +83,6 @@ func (c *Case) vllmVersion() string {
 	return c.Version
 }
 
-// versionOlderThan reports whether the case states an engine version that is older than major.minor.
 func (c *Case) versionOlderThan(major, minor int) bool {
 	var caseMajor, caseMinor int
 	n, _ := fmt.Sscanf(strings.TrimPrefix(c.Version, "v"), "%d.%d", &caseMajor, &caseMinor)

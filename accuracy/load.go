@@ -17,7 +17,6 @@ func (c *Case) isClosedLoop() bool {
 // isOnline reports whether a server took the requests over HTTP.
 func (c *Case) isOnline() bool { return c.Mode == "agg" || c.Mode == "disagg" }
 
-// hasRateStages reports whether requests arrive in stages of given rates.
 func (c *Case) hasRateStages() bool {
 	return c.isOnline() && c.Arrival == "poisson (inference-perf stages)"
 }
@@ -53,8 +52,8 @@ func (c *Case) Saturated() bool {
 }
 
 // checkComparable returns an error if a case cannot be compared. Runs of trust C are accepted if they have a fixed
-// request count or a description: their deployment is known, and only their machine's speed or some settings are in
-// doubt.
+// request count or a description: their deployment is known,
+// and only their machine's speed or some settings are in doubt.
 func (c *Case) checkComparable() error {
 	switch {
 	case c.Trust == "C" && !c.hasFixedRequestCount() && c.description == nil:

@@ -32,16 +32,16 @@ type Outcome struct {
 	// Deployments describes the pools. Calibrated is set if the calibration applied to them.
 	Deployments []calibration.Deployment
 	Calibrated  bool
-	// Split breaks a predicted time or throughput into its parts. It is nil unless [Options].Split is set and a fit can
-	// use the run.
+	// Split breaks a predicted time or throughput into its parts.
+	// It is nil unless [Options].Split is set and a fit can use the run.
 	Split *Split
 }
 
 // Error returns the relative error.
 func (o *Outcome) Error() float64 { return o.Predicted/o.Value.Value - 1 }
 
-// Slower returns the predicted time divided by the measured time. For a throughput, it compares the durations of the
-// run.
+// Slower returns the predicted time divided by the measured time.
+// For a throughput, it compares the durations of the run.
 func (o *Outcome) Slower() float64 {
 	if o.Value.isThroughput() {
 		return o.Value.Value / o.Predicted
@@ -94,8 +94,8 @@ func predictCase(ctx context.Context, c *Case, opts Options) []Outcome {
 	predictor := casePredictor{Case: c, Options: opts}
 	err := predictor.run(ctx)
 
-	// The measured server did run, so if the estimated KV cache is too small, retry with the smallest one that
-	// suffices.
+	// The measured server did run, so if the estimated KV cache is too small,
+	// retry with the smallest one that suffices.
 	if errors.As(err, new(memoryError)) && !c.hasOnlyBlockCounts() {
 		predictor = casePredictor{Case: c, Options: opts}
 		err = predictor.run(ctx, c.minCacheSettings()...)

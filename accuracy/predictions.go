@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// predictions holds the predicted metrics of a case.
 type predictions struct {
 	calls   callResults
 	byStage map[string]map[string]float64 // by [Value.Stage] and [Value.Name], in ms, tokens/s or blocks

@@ -74,7 +74,6 @@ func Summarize(outcomes []Outcome) *Report {
 	return r
 }
 
-// groupBy groups outcomes by the key fields that keyOf returns, and sorts the groups.
 func groupBy(outcomes []Outcome, keyOf func(*Outcome) Group) []Group {
 	var groups []*Group
 	findOrAdd := func(g Group) *Group {

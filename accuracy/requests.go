@@ -59,8 +59,8 @@ const (
 	maxTokens = 1 << 24
 )
 
-// stageMs is the time from the start of one stage to the start of the next. It is long enough for a stage's requests to
-// finish.
+// stageMs is the time from the start of one stage to the start of the next.
+// It is long enough for a stage's requests to finish.
 const stageMs = 1e7
 
 // validate returns an error if the load cannot be generated.

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// roundTasks returns one task for each round. Round n, counted from 1, runs in stage n, with its clients in random
-// order.
+// roundTasks returns one task for each round. Round n, counted from 1, runs in stage n,
+// with its clients in random order.
 func (l *loadSpec) roundTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	histories, order := make([]*token.Seq, l.Sessions), make([]int, l.Sessions)
 	for client := range order {

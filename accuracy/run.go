@@ -78,8 +78,8 @@ type callResult struct {
 	prefillInstance, decodeInstance         instanceKey
 }
 
-// simulateTrace returns an error unless every call completes. If the first incomplete call was rejected, the error is a
-// [memoryError].
+// simulateTrace returns an error unless every call completes.
+// If the first incomplete call was rejected, the error is a [memoryError].
 func simulateTrace(
 	ctx context.Context, plan *run.Plan, t trace.Trace, passes cluster.PassObserver,
 ) (calls callResults, err error) {

@@ -38,8 +38,8 @@ const (
 	warmCache        = "earlier runs with the same seed had filled the prefix cache"
 )
 
-// unknownSpeculation is the reason for not comparing DeepSeek's disaggregated runs, which ran both with and without
-// MTP.
+// unknownSpeculation is the reason for not comparing DeepSeek's disaggregated runs,
+// which ran both with and without MTP.
 const unknownSpeculation = "the row does not say whether the run speculated"
 
 //go:embed sweeps.csv
@@ -94,7 +94,6 @@ func (s *sweepSettings) covers(c *Case, gpu, model string) bool {
 	return sameStack && sameSource && inPeriod && sameLayout && s.minConcurrency <= c.Concurrency
 }
 
-// fillFromSweep fills in missing settings from the case's sweep.
 func (c *Case) fillFromSweep() {
 	gpu, err := hardware.Find(c.Hardware)
 	if c.Source != aicSampleSource || err != nil {

@@ -86,7 +86,6 @@ func addScaled(sum, p *roofline.Parts, factor float64) {
 	}
 }
 
-// instanceTimeline holds the passes of one instance.
 type instanceTimeline struct {
 	startMs      []float64        // when each stretch of passes started
 	cumulativeMs []roofline.Parts // the total pass time before each stretch

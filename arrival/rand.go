@@ -13,8 +13,8 @@ import (
 type Rand struct{ state uint64 }
 
 // NewRand returns the stream for a seed and a purpose, such as "synth.input". The initial state is the seeded XXH3-64
-// hash of the purpose's bytes. Streams of different purposes are independent, so an extra draw from one does not affect
-// the others.
+// hash of the purpose's bytes. Streams of different purposes are independent,
+// so an extra draw from one does not affect the others.
 func NewRand(seed uint64, purpose string) *Rand {
 	return &Rand{xxh3.HashStringSeed(purpose, seed)}
 }

@@ -126,8 +126,8 @@ func (j *job) timeProcess(args []string, out string, hasSummary bool) (runResult
 	return r, nil
 }
 
-// outputWatcher collects the output of a job's process. With stopsAtAnswer, it kills the process as soon as the answer
-// is printed.
+// outputWatcher collects the output of a job's process.
+// With stopsAtAnswer, it kills the process as soon as the answer is printed.
 type outputWatcher struct {
 	job        *job
 	cmd        *exec.Cmd

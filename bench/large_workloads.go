@@ -14,7 +14,6 @@ import (
 // eagleRates are the rates at which the drafts of EAGLE are accepted.
 const eagleRates = "0.8,0.6,0.4"
 
-// speculativeSetting returns the setting of a method that drafts one token for each rate.
 func speculativeSetting(method, rates string) string {
 	tokens := strconv.Itoa(1 + strings.Count(rates, ","))
 	return "engine.speculative={method: " + method + ", num_speculative_tokens: " +
@@ -124,8 +123,8 @@ func largeWorkloads(chat traceSource) (list []workload) {
 	return list
 }
 
-// searchWorkloads are questions to `reprise recommend`. They give --vary explicitly, so that every build searches the
-// same space.
+// searchWorkloads are questions to `reprise recommend`.
+// They give --vary explicitly, so that every build searches the same space.
 func searchWorkloads(chat traceSource) []workload {
 	ask := commandArgs("recommend {trace} --limit 3000 --slo ttft<=10s,tpot<=100ms --attain 95%")
 	return []workload{
@@ -144,8 +143,8 @@ func searchWorkloads(chat traceSource) []workload {
 	}
 }
 
-// defaultSearches are timed as a user runs them, with text output instead of JSON. Like [agentSizing], they use --jobs
-// 2.
+// defaultSearches are timed as a user runs them, with text output instead of JSON.
+// Like [agentSizing], they use --jobs 2.
 func defaultSearches() (list []workload) {
 	for _, q := range []struct {
 		name, flags string

@@ -175,7 +175,6 @@ func (o *options) measure(jobs []job, program string) (results []runResult, err 
 	return results, nil
 }
 
-// medianResult takes the median of each measurement.
 func medianResult(runs []runResult) runResult {
 	var cpu, wall, peak []float64
 	for _, r := range runs {

@@ -22,8 +22,8 @@ type traceSource struct {
 	write       func(w io.Writer, program string) error
 }
 
-// ensureFile returns the path of the trace in dir, and writes the file if it is missing. For the zero traceSource it
-// returns "".
+// ensureFile returns the path of the trace in dir, and writes the file if it is missing.
+// For the zero traceSource it returns "".
 func (s *traceSource) ensureFile(program, dir string) (string, error) {
 	if s.write == nil {
 		return "", nil

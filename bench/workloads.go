@@ -334,8 +334,8 @@ func scaleWorkloads(chat traceSource) []workload {
 	}
 }
 
-// populationWorkloads show how CPU time grows with the number of users and the simulated time. Each instance has 25
-// users.
+// populationWorkloads show how CPU time grows with the number of users and the simulated time.
+// Each instance has 25 users.
 func populationWorkloads() []workload {
 	newWorkload := func(name string, users, windowS int, relativeTo string, more ...string) workload {
 		settings := llama(

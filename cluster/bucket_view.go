@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// resetFor resets the bucket's views for a new decision.
 func (b *bucket) resetFor(r *routing.Request, nowMs float64) {
 	b.view.resetFor(r, nowMs)
 	b.currentView.hasCounts = false

@@ -13,7 +13,6 @@ import (
 // dead instance. The second, deregister, follows when the router notices, and retries or fails the requests lost so
 // far.
 
-// recordLoss records in a request's row that the request is on a dead instance.
 func (in *Instance) recordLoss(rowID int32, willRetry bool, nowMs float64) {
 	row := in.ledger.Row(rowID)
 	row.Lose(in.id, nowMs, willRetry, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)

@@ -6,8 +6,8 @@
 //	 and injects faults
 //
 // An event loop drives a [Buckets], a [Cluster] or a [Pair] as a [Service]. In each instant (one value of the virtual
-// clock) the loop calls Settle, places the arrivals and calls Start. It repeats such rounds until nothing more happens
-// at that time.
+// clock) the loop calls Settle, places the arrivals and calls Start.
+// It repeats such rounds until nothing more happens at that time.
 //
 // # Words
 //

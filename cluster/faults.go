@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// scheduleFaults sets a timer for each scheduled fault.
 func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 	for _, fault := range slices.Backward(faults) { // timers fire from the end of the list, so ties keep the given order
 		i, err := fault.Locate(f.poolInfos)

@@ -54,7 +54,6 @@ type FleetPool struct {
 	BatchTokens, Drafts, Stages int
 }
 
-// managedPool is a pool that a fleet controls.
 type managedPool struct {
 	FleetPool
 	*Cluster
@@ -68,8 +67,8 @@ type managedPool struct {
 	topologyChanged bool // the placement got a topology change and awaits Settled
 }
 
-// fleetTimer is a scheduled action. At equal times, faults end first, then faults begin, then instances
-// become ready.
+// fleetTimer is a scheduled action. At equal times, faults end first, then faults begin,
+// then instances become ready.
 type fleetTimer struct {
 	atMs  float64
 	phase timerPhase
@@ -239,8 +238,8 @@ func Uses(s Service) (uses []metrics.Use) {
 	return uses
 }
 
-// setTimer schedules a call of fire, unless atMs is +Inf. Timers of equal time and phase fire in the order in which
-// they were set.
+// setTimer schedules a call of fire, unless atMs is +Inf.
+// Timers of equal time and phase fire in the order in which they were set.
 func (p *managedPool) setTimer(atMs float64, phase timerPhase, fire func()) {
 	if math.IsInf(atMs, 1) {
 		return
@@ -270,7 +269,6 @@ func (f *Fleet) settleTopology() error {
 	return f.err
 }
 
-// recordError keeps the first error.
 func (f *Fleet) recordError(err error) {
 	if f.err == nil {
 		f.err = err

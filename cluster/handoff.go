@@ -39,7 +39,6 @@ func (q *handoffQueue) deferAction(a handoffAction) {
 	q.deferredActions = slices.Insert(q.deferredActions, index, a)
 }
 
-// takeDeferred appends the deferred actions to dst, and removes them from the queue.
 func (q *handoffQueue) takeDeferred(dst []handoffAction) []handoffAction {
 	dst = append(dst, q.deferredActions...)
 	q.deferredActions = q.deferredActions[:0]

@@ -121,7 +121,6 @@ func NewInstance(bucket, id int32, equipment Equipment) *Instance {
 // targetOf returns the pool-wide index of a rank, as used by placements and tiers.
 func (in *Instance) targetOf(rank int32) int32 { return in.id*int32(len(in.ranks)) + rank }
 
-// hasTarget reports whether a target is a rank of the instance.
 func (in *Instance) hasTarget(target int32) bool { return target/int32(len(in.ranks)) == in.id }
 
 func (in *Instance) targets() []int32 {
@@ -132,7 +131,6 @@ func (in *Instance) targets() []int32 {
 	return targets
 }
 
-// recordAssignment records the instance and rank in the request's row.
 func (in *Instance) recordAssignment(r *engine.Request) *metrics.Row {
 	row := in.ledger.Row(r.Row)
 	instance, rank := row.Seat(in.role)
@@ -165,8 +163,8 @@ func (in *Instance) Submit(req *engine.Request, atMs float64) {
 
 	if row.Admissions == 0 { // else the request resumes after a crash
 		row.SubmitMs = atMs
-		// Apart from a prefetch, any earlier load ran on an instance that has crashed, and does not count as queue
-		// time.
+		// Apart from a prefetch, any earlier load ran on an instance that has crashed,
+		// and does not count as queue time.
 		row.Tiers.ReloadWaitMs = max(0, row.Tiers.LoadWaitMs-row.Tiers.PrefetchMs)
 	}
 
@@ -224,7 +222,6 @@ func (in *Instance) Load(nowMs float64) engine.Load {
 	return in.inbound.addToLoad(in.engine.Load(), 0, int32(len(in.ranks)), nowMs)
 }
 
-// rankLoad is Load for one rank.
 func (in *Instance) rankLoad(rank int32, nowMs float64) engine.Load {
 	return in.inbound.addToLoad(in.ranks[rank].Load(), rank, rank+1, nowMs)
 }

@@ -140,8 +140,8 @@ func (x *eventIndex) deliverEvents(in *Instance, nowMs float64) {
 	}
 }
 
-// deliverAndPeek calls deliverEvents, and returns when the next event that is already sent will arrive, or +Inf. x may
-// be nil.
+// deliverAndPeek calls deliverEvents, and returns when the next event that is already sent will arrive, or +Inf.
+// x may be nil.
 func (x *eventIndex) deliverAndPeek(in *Instance, nowMs float64) (nextMs float64) {
 	if x != nil {
 		x.deliverEvents(in, nowMs)

@@ -43,7 +43,6 @@ func (in *Instance) MeasureParts() {
 	}
 }
 
-// meterEvent updates a request's parts for an engine event.
 func (m *partsMeter) meterEvent(t *timeline, e *engine.Event, row *metrics.Row, nowMs float64) {
 	switch e.Kind {
 	case engine.Admitted:
@@ -116,8 +115,8 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 	}
 }
 
-// addDelay adds a pass's delay to the running sum. It remembers the last maxInFlight delays, whose passes may be in
-// flight.
+// addDelay adds a pass's delay to the running sum.
+// It remembers the last maxInFlight delays, whose passes may be in flight.
 func (m *partsMeter) addDelay(delay prefillDelay, maxInFlight int) {
 	if len(m.inFlight) == maxInFlight {
 		m.inFlight = append(m.inFlight[:0], m.inFlight[1:]...)
@@ -126,7 +125,6 @@ func (m *partsMeter) addDelay(delay prefillDelay, maxInFlight int) {
 	m.prefillNs += delay.ns
 }
 
-// addImages adds the images in a request's chunk to a pass.
 func addImages(p *latency.Pass, chunk engine.Share, r *metrics.Row) {
 	if r.Images == nil {
 		return

@@ -45,7 +45,6 @@ func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
 		return 0, false
 	}
 
-	// Rebuild the tree if the order has changed or the pool has outgrown it.
 	outgrown := 2*v.Len() > len(index.tree)
 	if index.order != order || outgrown {
 		index.reset(order, v.Len())

@@ -34,8 +34,8 @@ func (l *lifecycle) hasScaler() bool {
 	return l.pool != nil && len(l.pool.bucket.trafficWindows) > 0
 }
 
-// setRoutingState records the state that is about to be announced to the placement. It returns false if no announcement
-// is needed.
+// setRoutingState records the state that is about to be announced to the placement.
+// It returns false if no announcement is needed.
 func (l *lifecycle) setRoutingState(s routing.State) (changed bool) {
 	if s == routing.Removed {
 		changed = l.isRegistered
@@ -210,8 +210,8 @@ func (p *managedPool) removeInstance(in *Instance, order fleet.Order) {
 	}
 }
 
-// rebuildInstanceLists gives the service and its pairs new slices of instances, because callers may still hold the old
-// slices.
+// rebuildInstanceLists gives the service and its pairs new slices of instances,
+// because callers may still hold the old slices.
 func (b *Buckets) rebuildInstanceLists() {
 	b.instances = make([]*Instance, 0, len(b.instances)+1)
 	for _, bucket := range b.buckets {

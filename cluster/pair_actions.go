@@ -10,15 +10,14 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// handoffAction is one step of a hand-off.
 type handoffAction struct {
 	kind    handoff.Action
 	handoff *pendingHandoff
 	rank    int32 // orders deferred actions
 }
 
-// runAction skips all actions of an aborted hand-off, and all but the clean-up if the request has ended before its
-// activation.
+// runAction skips all actions of an aborted hand-off,
+// and all but the clean-up if the request has ended before its activation.
 func (p *Pair) runAction(action handoffAction) error {
 	h := action.handoff
 	if h.aborted || h.Obsolete(action.kind) {

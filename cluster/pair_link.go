@@ -13,8 +13,8 @@ type linkSet struct {
 	states      []linkState
 }
 
-// linkState is the state of one link. freeMs is when its last queued transfer ends, and busyMs is the total time of its
-// transfers.
+// linkState is the state of one link. freeMs is when its last queued transfer ends,
+// and busyMs is the total time of its transfers.
 type linkState struct{ freeMs, busyMs float64 }
 
 func newLinkSet(l Link, ranks int) linkSet {
@@ -58,7 +58,6 @@ func (p *Pair) LinkBusyMs(side int) (ms float64) {
 	return ms
 }
 
-// linksOf returns the links of an instance's pool.
 func (p *Pair) linksOf(in *Instance) *linkSet {
 	if in.role == p.prefill.role {
 		return &p.links[0]

@@ -36,8 +36,8 @@ func newPassPredictor(e *Equipment, ranks int) passPredictor {
 	return p
 }
 
-// predictPass returns the duration of a pass that the scheduler has decided, with its loads from and stores to the host
-// memory.
+// predictPass returns the duration of a pass that the scheduler has decided,
+// with its loads from and stores to the host memory.
 func (p *passPredictor) predictPass(pass *engine.Pass) (cost latency.Duration, err error) {
 	if p.phase != metrics.Aggregated {
 		keepPhase(&pass.Cost, p.phase)

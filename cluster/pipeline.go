@@ -7,8 +7,8 @@ type pipeline struct {
 	freeBeforeEndMs []float64
 }
 
-// add appends a pass of duration ms that may start at atMs, and returns its end. lastMs is the end of the previous
-// pass.
+// add appends a pass of duration ms that may start at atMs, and returns its end.
+// lastMs is the end of the previous pass.
 func (p *pipeline) add(atMs, ms, lastMs float64) (endMs float64) {
 	stageMs := ms / float64(len(p.freeBeforeEndMs))
 	endMs = atMs

@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// decisionLog is a pool's routing decision log.
 type decisionLog struct {
 	write     func(*routing.Decision) error
 	mode      string

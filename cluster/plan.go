@@ -93,7 +93,6 @@ func (p *decodePlan) estimatePasses(ms float64) int {
 	return n
 }
 
-// moveTo moves the first n passes to the timeline.
 func (p *decodePlan) moveTo(t *timeline, n int) {
 	t.addStretch(p.endTimesMs[:n], p.stretch.Continued)
 	p.endTimesMs = p.endTimesMs[n:]

@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// routedRequest holds a request in both its router and engine forms.
 type routedRequest struct {
 	routingRequest routing.Request
 	request        engine.Request
@@ -20,8 +19,8 @@ type queuedRequest struct {
 	sinceMs float64
 }
 
-// beginQueueTime returns a copy of a request that waits from nowMs on. Its log record keeps the time at which it was
-// first queued.
+// beginQueueTime returns a copy of a request that waits from nowMs on.
+// Its log record keeps the time at which it was first queued.
 func beginQueueTime(r *routing.Request, e *engine.Request, nowMs float64) queuedRequest {
 	if d := r.Decision; d != nil && d.Queue == nil {
 		d.Queue = &routing.Wait{EnteredMs: nowMs}

@@ -16,8 +16,8 @@ type retryCopy struct {
 	willRetry bool // otherwise the request fails; set when the instance dies
 }
 
-// copyFreeList holds unused copies of requests. Every request to an instance that may crash needs a copy, so the copies
-// are reused.
+// copyFreeList holds unused copies of requests. Every request to an instance that may crash needs a copy,
+// so the copies are reused.
 type copyFreeList []*routedRequest
 
 func (f *copyFreeList) take() *routedRequest {
@@ -83,8 +83,8 @@ func (f *faultState) markLost(copies []retryCopy, willRetry bool) {
 	f.sentRequests = f.sentRequests[:0]
 }
 
-// markDetected records that the router has noticed the crash. It returns the lost requests that are still open, in
-// arrival order.
+// markDetected records that the router has noticed the crash.
+// It returns the lost requests that are still open, in arrival order.
 func (f *faultState) markDetected(p *managedPool) []retryCopy {
 	lost := p.dropEndedCopies(f.lostRequests)
 	slices.SortFunc(lost, func(a, b retryCopy) int { return cmp.Compare(a.row, b.row) })

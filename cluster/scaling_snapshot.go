@@ -53,8 +53,8 @@ func (f *Fleet) takeSnapshot(s *scalerState) {
 	}
 }
 
-// countIncoming counts, by id of a decode instance, the requests that have reserved blocks there but are not activated
-// yet.
+// countIncoming counts, by id of a decode instance,
+// the requests that have reserved blocks there but are not activated yet.
 func (p *managedPool) countIncoming() map[int32]int {
 	if p.role != metrics.DecodePool {
 		return nil

@@ -118,7 +118,6 @@ func optionalValueError(field string, value any, valid, purpose string) error {
 		usererr.Invalid(usererr.This, value, valid).Remedy("Correct it, or remove it %s.", purpose))
 }
 
-// checkOverlaps reports ranges that share a length.
 func checkOverlaps(p *setting.Problems, buckets []BucketSettings) {
 	for i := range buckets {
 		for j := range i {
@@ -265,7 +264,6 @@ func (s *CacheSettings) Validate() error {
 	return p.Err()
 }
 
-// twoSizesError returns the error for two settings that both set the size of one cache.
 func twoSizesError(field string, value any, other usererr.Sibling, cache string) error {
 	conflict := usererr.Conflict(usererr.This, other).Because("both set the size of the %s", cache).
 		Remedy("Remove one of them, or set it to 0.")

@@ -69,8 +69,8 @@ func (s *StoreSettings) Validate() error {
 
 // StoreSetup describes the shared stores of a pool.
 type StoreSetup struct {
-	// A store holds Blocks, plus BlocksPerInstance times the largest number of instances that have shared it at one
-	// time.
+	// A store holds Blocks, plus BlocksPerInstance times the largest number of instances that
+	// have shared it at one time.
 	Blocks, BlocksPerInstance float64
 	SharedBy                  int     // instances; 0: all
 	GBps, TotalGBps           float64 // bandwidths of one rank and of one store; they may be +Inf

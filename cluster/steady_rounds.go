@@ -120,8 +120,8 @@ func (in *Instance) nextVisitMs() float64 {
 }
 
 // earliestEndMs returns a lower bound for the end of the pass that completes after the given number of steady rounds.
-// It assumes that each pass that is not scheduled yet takes the shortest time that the latency model allows for its
-// batch.
+// It assumes that each pass that is not scheduled yet takes the shortest time that the latency
+// model allows for its batch.
 func (r *steadyRunner) earliestEndMs(t *timeline, pricer latency.Pricer, rounds int) float64 {
 	inFlight := t.inFlight()
 	if rounds < inFlight { // that pass is already scheduled, so its end is known

@@ -112,8 +112,8 @@ func (t *cacheTiers) copyHitsToStore(target int32, e *engine.BlockEvent, atMs fl
 // lazily, so their writes are queued and applied only here, by time and instance.
 func (t *cacheTiers) syncSharedStores(nowMs float64, asker *Instance) {
 	// With known outputs, syncPromptBlocks would visit an instance for each generated block, which the meta store
-	// needs. A store gets no blocks while a request decodes, so the stores' own tracker can skip the instances that
-	// only decode.
+	// needs. A store gets no blocks while a request decodes,
+	// so the stores' own tracker can skip the instances that only decode.
 	if t.knownOutputs {
 		t.stores.writeTracker.refreshStale(nowMs, func(i int) float64 { return t.syncInstancePrompts(i, nowMs, asker) })
 	} else {

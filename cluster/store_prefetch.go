@@ -44,8 +44,8 @@ func (t *cacheTiers) beginPrefetch(in *Instance, r *routing.Request, e *engine.R
 	}
 
 	hashes := view.blockHashes()
-	// Keep only the hashes that the load needs. The packed form does not have one entry per block, so it cannot be cut
-	// by index.
+	// Keep only the hashes that the load needs. The packed form does not have one entry per block,
+	// so it cannot be cut by index.
 	if !t.packsHashes {
 		hashes = hashes[:source.From+source.Blocks]
 	}

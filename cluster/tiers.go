@@ -162,8 +162,8 @@ func (t *cacheTiers) stillHolds(owner int32, hashes []uint64, from, to int32, no
 }
 
 // ignoresEvictionTimes reports whether the evictions of several completed passes may be merged into one event. The
-// exact time of an eviction matters only to an observer of block events, and to an index that learns of evictions after
-// a delay.
+// exact time of an eviction matters only to an observer of block events,
+// and to an index that learns of evictions after a delay.
 func (t *cacheTiers) ignoresEvictionTimes() bool {
 	eventsLag := t.eventIndex != nil && t.eventIndex.lagMs != 0
 	seenLate := t.hasDelayedView || t.Visibility.WithdrawMs != 0 || eventsLag
@@ -212,8 +212,8 @@ func (t *cacheTiers) applyEvent(in *Instance, event *engine.BlockEvent, atMs flo
 	}
 }
 
-// offloadEnd returns the end of the blocks that the lower tiers take from a Stored event: all blocks, or only the
-// prompt's.
+// offloadEnd returns the end of the blocks that the lower tiers take from a Stored event: all blocks,
+// or only the prompt's.
 func (t *cacheTiers) offloadEnd(e *engine.BlockEvent) int32 {
 	if t.KeepsOutputs {
 		return e.To

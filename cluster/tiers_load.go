@@ -26,8 +26,8 @@ func (t *cacheTiers) beginLoad(l *fetch.Load, nowMs float64) {
 	t.network.Enqueue(l, nowMs)
 }
 
-// cancelLoad drops the queued transfers of a request's load. A running transfer goes on, but finishLoad ignores its
-// result.
+// cancelLoad drops the queued transfers of a request's load.
+// A running transfer goes on, but finishLoad ignores its result.
 func (t *cacheTiers) cancelLoad(row int32) {
 	l := t.loadByRow[row]
 	delete(t.loadByRow, row)

@@ -52,8 +52,8 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 		return 0
 	}
 
-	// With sliding windows or Mamba states, a hit can end only at a resume point, where the windows and states are
-	// cached too.
+	// With sliding windows or Mamba states, a hit can end only at a resume point,
+	// where the windows and states are cached too.
 	if uncutEnd := endOf(l.sources); l.tiers.Wires.ResumeBlocks > 0 {
 		l.keepResumable(hashes)
 		l.resumeFromStore(hashes, max(from, endOf(l.sources)), limit)

@@ -114,8 +114,8 @@ func (t *cacheTiers) markStale(i int) {
 	}
 }
 
-// syncInstancePrompts is syncInstance, but returns a later time if the instance only decodes: when its batch may next
-// change.
+// syncInstancePrompts is syncInstance, but returns a later time if the instance only decodes: when
+// its batch may next change.
 func (t *cacheTiers) syncInstancePrompts(i int, nowMs float64, asker *Instance) (untilMs float64) {
 	untilMs = t.syncInstance(i, nowMs, asker)
 	t.blockTracker.markFresh(i, untilMs)
@@ -125,8 +125,8 @@ func (t *cacheTiers) syncInstancePrompts(i int, nowMs float64, asker *Instance) 
 	return untilMs
 }
 
-// syncInstance updates the blocks and KV events of instance i, and returns the earliest time at which they may change
-// again.
+// syncInstance updates the blocks and KV events of instance i,
+// and returns the earliest time at which they may change again.
 func (t *cacheTiers) syncInstance(i int, nowMs float64, asker *Instance) (untilMs float64) {
 	in := t.pool.instances[i]
 	switch in {

@@ -71,7 +71,6 @@ func (t *timeTree) set(i int, ms float64) {
 	}
 }
 
-// grow makes room for instance i.
 func (t *timeTree) grow(i int) {
 	old := *t
 	*t = make(timeTree, 2<<bits.Len(uint(i)))

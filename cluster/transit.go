@@ -12,7 +12,6 @@ import (
 // a binary heap by (due time, row).
 type transitQueue []delayedRequest
 
-// delayedRequest is a request that reaches its instance at dueMs.
 type delayedRequest struct {
 	dueMs    float64
 	instance int32

@@ -22,7 +22,6 @@ func (t *Trace) isAssumed() bool {
 	return cmp.Or(t.Input, t.Output, t.Cached, t.Spread, t.PauseS) != nil
 }
 
-// firstAssumedKey returns the first key of assumed traffic that is set.
 func (t *Trace) firstAssumedKey() usererr.Sibling {
 	switch {
 	case t.Input != nil:
@@ -147,8 +146,8 @@ func (c *Config) checkTraffic() error {
 	return errors.Join(invalid.InSection("trace", t.Validate()), frommeans.CheckLoad(&c.Arrival, c.Limits))
 }
 
-// sampleTraffic returns a sample of the calls of assumed traffic. A run samples again, to get as many calls as its load
-// needs.
+// sampleTraffic returns a sample of the calls of assumed traffic.
+// A run samples again, to get as many calls as its load needs.
 func (c *Config) sampleTraffic(t *frommeans.Traffic) (sample trace.Trace, err error) {
 	err = t.Validate()
 	if err == nil {

@@ -86,15 +86,15 @@ func (r *fleetReader) configReplacesAutoscaler(role string, autoscaler *manifest
 	return autoscaler.IsPlanner && hasAutoscaler(r.config.pools(), scalingPolicyKey)
 }
 
-// fixedFleetNote is a format. Its arguments are the autoscaler's location, the reason why it is not simulated, and a
-// remedy.
+// fixedFleetNote is a format. Its arguments are the autoscaler's location,
+// the reason why it is not simulated, and a remedy.
 const fixedFleetNote = "An autoscaler controls the number of servers (%s), but this run has a fixed number, because %v: %s."
 
 // isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].
 func isAutoscalerNote(key string) bool { return strings.HasSuffix(key, ".scaling.policy") }
 
-// hasAutoscaler reports whether a pool to which policyKey applies has an autoscaler. [scalingPolicyKey] applies to all
-// pools.
+// hasAutoscaler reports whether a pool to which policyKey applies has an autoscaler.
+// [scalingPolicyKey] applies to all pools.
 func hasAutoscaler(pools []*pool, policyKey string) bool {
 	return slices.ContainsFunc(pools, func(p *pool) bool {
 		keyApplies := policyKey == scalingPolicyKey || policyKey == p.sectionKey()+".scaling.policy"
@@ -131,7 +131,6 @@ func roleSizedBy(key string) (string, bool) {
 	return "", false
 }
 
-// dropAutoscalerNotes drops the notes on autoscalers if clearedSection is cluster.scaling.
 func (s serverKeySync) dropAutoscalerNotes(clearedSection string) {
 	if s.commandRecord == nil || clearedSection != "cluster.scaling" {
 		return

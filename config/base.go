@@ -49,8 +49,8 @@ func (b *Base) clone() *Base {
 	return &Base{c}
 }
 
-// With returns a copy of b with the assignments applied. Like [LoadBase], it reports unknown keys and values of a wrong
-// type.
+// With returns a copy of b with the assignments applied.
+// Like [LoadBase], it reports unknown keys and values of a wrong type.
 func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	next := b.clone()
 	cfg := next.config
@@ -106,8 +106,8 @@ func (b *Base) Written() *Config { return b.config }
 // Loader returns the loader of GPUs and models that b shares with the configurations derived from it.
 func (b *Base) Loader() *predict.Loader { return b.config.loader }
 
-// NameOf returns the name of a key in a message: the key's own flag if the user set it by that flag, and otherwise the
-// key.
+// NameOf returns the name of a key in a message: the key's own flag if the user set it by that flag,
+// and otherwise the key.
 func (b *Base) NameOf(key string) string { return b.config.nameOf(key) }
 
 func (c *Config) nameOf(key string) string {

@@ -130,7 +130,6 @@ func (p *pool) hostBlocks() int {
 	return run.HostBlocks(p.deployment(), &p.Cluster.Cache, p.Engine.DPSize)
 }
 
-// storeSize returns the key that sizes the shared store, and its value.
 func (p *pool) storeSize() (key string, gib float64) {
 	gib, perGPU := p.Cluster.Cache.Store.Sizes()
 	if perGPU > 0 {

@@ -84,7 +84,6 @@ func (c *Cluster) resolve() error {
 	return p.Err()
 }
 
-// checkCluster reports settings that conflict with the cluster.
 func (c *Config) checkCluster(enginesResolved bool) error {
 	var p setting.Problems
 	p.Add(c.checkFleet())

@@ -104,8 +104,8 @@ func (s *userServers) restore(record *rundir.ServerCommand) (err error) {
 }
 
 // serverKeySync keeps the keys of a configuration in step with the user's own servers. It translates their commands or
-// deployment files into keys, unsets those keys when an argument overrides them, and reports where the run differs from
-// the servers.
+// deployment files into keys, unsets those keys when an argument overrides them,
+// and reports where the run differs from the servers.
 type serverKeySync struct {
 	*userServers
 	config *Config
@@ -324,8 +324,8 @@ func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
 	return names
 }
 
-// hasAdapters reports whether the servers enable LoRA adapters, by a flag of vLLM or SGLang or by TensorRT-LLM's
-// option.
+// hasAdapters reports whether the servers enable LoRA adapters,
+// by a flag of vLLM or SGLang or by TensorRT-LLM's option.
 func (s serverKeySync) hasAdapters() bool {
 	return s.commandRecord != nil && slices.ContainsFunc(s.commandRecord.Unmodelled, func(name string) bool {
 		return name == "--enable-lora" || name == "--lora-paths" || strings.Contains(name, "lora_config")
@@ -374,8 +374,8 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	findings.Join(s.startupFindings(pools)...)
 	findings.Join(s.kvEventFindings(pools)...)
 
-	// A note on the router matters only if a router has a choice, and one on an autoscaler only if the run lacks that
-	// autoscaler.
+	// A note on the router matters only if a router has a choice,
+	// and one on an autoscaler only if the run lacks that autoscaler.
 	notes := s.effectiveRecord().Notes
 	if maxTargets < 2 {
 		delete(notes, servercmd.RouterKey)

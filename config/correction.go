@@ -57,8 +57,8 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 	servers.Engine = card.Deployment.Backend
 	servers.Cache = nil // the card has fields for it
 
-	// The size of the fleet, a router that the servers' commands lack, and the choices of a search do not describe a
-	// server.
+	// The size of the fleet, a router that the servers' commands lack,
+	// and the choices of a search do not describe a server.
 	hasRouter := servers.fleet != nil &&
 		(servers.fleet.Router != nil || servers.fleet.Pools[0].Command().BalancesRanks())
 	pools := cfg.pools()

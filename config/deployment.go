@@ -98,8 +98,8 @@ func (s serverKeySync) readDeployment(sources *Sources, deployment *manifest.Dep
 	return reader.applyKeys()
 }
 
-// requireWholeGPUs rejects servers that get a fraction of a GPU, unless the user's own GPU file describes that
-// fraction.
+// requireWholeGPUs rejects servers that get a fraction of a GPU,
+// unless the user's own GPU file describes that fraction.
 func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 	gpu := r.finalConfig.Latency.GPU
 	_, notInCatalogue := gpus.Find(gpu)

@@ -34,8 +34,8 @@ func (c *Config) Derivations() (lines []string) {
 	return lines
 }
 
-// deployment returns what an instance of the pool runs. Before Resolve, it holds only the settings, without the loaded
-// GPU and model.
+// deployment returns what an instance of the pool runs.
+// Before Resolve, it holds only the settings, without the loaded GPU and model.
 func (p *pool) deployment() *deploy.Deployment {
 	if d := p.derivedEngines[p.engineKey()]; d != nil {
 		return &d.Deployment
@@ -96,8 +96,8 @@ func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, 
 	return c.addFootprintToErrors(err)
 }
 
-// chooseLatencyModel selects the hardware latency model if the configuration names hardware but no latency
-// model.
+// chooseLatencyModel selects the hardware latency model if the configuration names
+// hardware but no latency model.
 func (c *Config) chooseLatencyModel() {
 	s := &c.Latency
 	if (s.GPU != "" || s.ModelName != "") && s.Path == "" &&

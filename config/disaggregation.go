@@ -19,7 +19,6 @@ const (
 	topologyDisaggregated = "disaggregated"
 )
 
-// isDisaggregated reports whether the cluster or one of its buckets names a prefill or decode pool.
 func (c *Cluster) isDisaggregated() bool {
 	return c.Prefill != nil || c.Decode != nil ||
 		slices.ContainsFunc(c.Buckets, func(b cluster.BucketSettings) bool { return b.Paired() })

@@ -63,8 +63,8 @@ func (s serverKeySync) applyLog(sources *Sources, path string) error {
 }
 
 // readLogSettings returns the description of the server in a log. A log does not name its GPU. The correction's GPU is
-// assumed if the correction has about the same KV cache size or the user names no GPU. Otherwise the user's GPU is
-// assumed.
+// assumed if the correction has about the same KV cache size or the user names no GPU.
+// Otherwise the user's GPU is assumed.
 func (c *Config) readLogSettings(report *serverinfo.Report) (*serverDescription, error) {
 	const tolerance = 0.05 // the cache differs between a cold and a warm start
 	readForGPU := func(gpu string) (*serverDescription, error) {
@@ -179,8 +179,8 @@ func (r *fleetReader) readCheckpoint(
 	})
 }
 
-// runsCheckpointOf reports whether the run uses the command's checkpoint. It assumes so if the command's model is
-// unknown.
+// runsCheckpointOf reports whether the run uses the command's checkpoint.
+// It assumes so if the command's model is unknown.
 func (c *Config) runsCheckpointOf(command *servercmd.Command) bool {
 	commandModel := c.knownModelOf(command)
 	_, same := c.compareModels(commandModel, cmp.Or(c.Latency.ModelName, commandModel))

@@ -101,8 +101,8 @@ func (r *fleetReader) addGaps(role string, gaps ...servercmd.Gap) {
 	}
 }
 
-// addNote records an assumption. The note is dropped if an argument overrides key, unless key is "" or a scaling
-// policy.
+// addNote records an assumption. The note is dropped if an argument overrides key,
+// unless key is "" or a scaling policy.
 func (r *fleetReader) addNote(key, format string, args ...any) {
 	if r.record.Notes == nil {
 		r.record.Notes = map[string][]string{}

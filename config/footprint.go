@@ -43,8 +43,8 @@ func (c *Config) addFootprintToErrors(err error) error {
 	return cmp.Or(p.Err(), err)
 }
 
-// addFootprintIfOtherEngine applies [Config.withFootprint] if err rejects the command of an engine that is not
-// simulated.
+// addFootprintIfOtherEngine applies [Config.withFootprint] if err rejects the command of an
+// engine that is not simulated.
 func (c *Config) addFootprintIfOtherEngine(err error, s *Sources) error {
 	other, ok := errors.AsType[*servercmd.OtherEngineError](err)
 	if !ok {

@@ -22,7 +22,6 @@ func (t *Trace) imagesPerRequest() int {
 	return 0
 }
 
-// checkImages validates the keys that describe images.
 func (t *Trace) checkImages() error {
 	var problems setting.Problems
 	_, valid := imagesize.Parse(string(t.ImageSize))

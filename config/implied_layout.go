@@ -38,8 +38,8 @@ func (c *Config) inferLayout() error {
 }
 
 // layoutOffers suggests the largest and the smallest tensor-parallel size with which the server starts. If there is
-// none, and the model's number of heads rules out tensor parallelism over all GPUs, it tries one pipeline stage per
-// GPU.
+// none, and the model's number of heads rules out tensor parallelism over all GPUs,
+// it tries one pipeline stage per GPU.
 func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.LayoutOffer) {
 	ownedGPUs := c.userServers.ownedGPUs
 	if starting == nil {

@@ -166,7 +166,6 @@ func (c *Config) checkInputs() error {
 	return nil
 }
 
-// flagOfInput returns the flag that names the file of a key.
 func flagOfInput(key string) string {
 	if keys.Within(key, "trace.path") {
 		return "--trace"

@@ -77,8 +77,8 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 	return point, nil
 }
 
-// callsAtArrivals returns the calls of a trace that are in arrivals, each as a separate task that is released at its
-// arrival time.
+// callsAtArrivals returns the calls of a trace that are in arrivals,
+// each as a separate task that is released at its arrival time.
 func callsAtArrivals(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, error) {
 	var calls []*trace.Task
 	err := trace.Each(input, func(t *trace.Task) error {
@@ -216,7 +216,6 @@ func (p *LoadPoint) simulate(
 	return requests, cacheHits.hitRate(), nil
 }
 
-// cacheHitCounter counts prompt tokens from the prefix cache.
 type cacheHitCounter struct{ cachedTokens, promptTokens int64 }
 
 func (c *cacheHitCounter) add(known bool, cachedTokens, promptTokens int32) {

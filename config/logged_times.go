@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// sampleLog lets the run compare its latencies with those logged in the trace, if the trace has any and the load is
-// comparable.
+// sampleLog lets the run compare its latencies with those logged in the trace,
+// if the trace has any and the load is comparable.
 func (s *Simulation) sampleLog(o *run.Options) (err error) {
 	if !measurement.Comparable(s.trace, s.config.Arrival) {
 		return nil

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// pathSetting is a setting that may be the path of a file.
 type pathSetting struct {
 	key  string
 	path *string
@@ -141,7 +140,6 @@ func (c *Config) filesToRead() []pathSetting {
 	return append(files, slices.DeleteFunc(c.inputFiles(), isNoFile)...)
 }
 
-// relocatePaths makes the paths of [Config.filesToRead] relative to dir.
 func (c *Config) relocatePaths(dir string) {
 	for _, f := range c.filesToRead() {
 		*f.path = relativePath(dir, *f.path)

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// chooseBaselineProfile gives the optimized baseline profile to llm_d, whether the files or the user have named the
-// router.
+// chooseBaselineProfile gives the optimized baseline profile to llm_d,
+// whether the files or the user have named the router.
 func (r *fleetReader) chooseBaselineProfile() {
 	mode := r.finalConfig.Cluster.Router.Mode
 	if router := r.fleet.Router; router != nil && !r.isOverridden(servercmd.RouterKey) {

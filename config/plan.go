@@ -82,7 +82,6 @@ func (c *Config) Plan() *run.Plan {
 	return plan
 }
 
-// fillRunInfo adds the configuration to the plan's run.json.
 func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 	plan.Info = rundir.Info{
 		Tool: tool, KeptDerived: c.storedRun.keepsDerived(c.keyTracker),
@@ -106,8 +105,8 @@ func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 	return err
 }
 
-// explainRunError rewrites the keys in a run's errors to those of the pool at fault, and adds the places where the user
-// set them.
+// explainRunError rewrites the keys in a run's errors to those of the pool at fault,
+// and adds the places where the user set them.
 func (c *Config) explainRunError(err error) error {
 	var errs []error
 	pools := c.pools()

@@ -36,8 +36,8 @@ func (c *Config) restatesPlanner() bool {
 }
 
 // settlePlanner decides whether the Planner of a deployment can be simulated, now that all arguments are applied and
-// the engines are resolved. If not, its keys are dropped. Problems that the user's own Planner keys cause are left to
-// validation.
+// the engines are resolved. If not, its keys are dropped.
+// Problems that the user's own Planner keys cause are left to validation.
 func (c *Config) settlePlanner() {
 	if !c.hasDeployedPlanner() && !c.restatesPlanner() {
 		return

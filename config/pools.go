@@ -78,7 +78,6 @@ func (c *Config) poolsOf(bucketPool pool, key string, prefill, decode *cluster.P
 	return []*pool{poolFor(metrics.PrefillPool, prefill), poolFor(metrics.DecodePool, decode)}
 }
 
-// withLayers builds a pool's configuration from its layers.
 func (c *Config) withLayers(p pool) *pool {
 	p.Config = new(*c)
 	for _, l := range p.layers {

@@ -60,8 +60,8 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 		return nil, err
 	}
 
-	// An explicit trace.sharing says where the cache hits lie: in one shared prefix, in conversations (no prefixes), or
-	// nowhere.
+	// An explicit trace.sharing says where the cache hits lie: in one shared prefix,
+	// in conversations (no prefixes), or nowhere.
 	if t.Sharing != "" && t.Sharing != formats.Auto {
 		rebuilt.Verdict = frommetrics.Stated
 		rebuilt.Prefixes = 0

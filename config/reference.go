@@ -56,7 +56,6 @@ type referencePage struct {
 
 type sectionHeading struct{ prefix, path string }
 
-// link returns a Markdown link to the heading.
 func (h sectionHeading) link(name string) string {
 	return fmt.Sprintf("[`%s`](#%s)", name, anchorReplacer.Replace(h.prefix+h.path))
 }
@@ -246,5 +245,4 @@ func defaultText(k *keys.Key) string {
 	return "not set"
 }
 
-// escapeCell escapes text for a Markdown table.
 func escapeCell(text string) string { return strings.ReplaceAll(text, "|", `\|`) }

@@ -116,7 +116,6 @@ func schemaRef(key string) string {
 	return "#/properties/" + strings.ReplaceAll(key, ".", "/properties/")
 }
 
-// jsonType returns the JSON Schema name of a type.
 func jsonType(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:

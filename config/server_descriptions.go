@@ -95,8 +95,8 @@ func (c *Config) applyDescriptions() {
 	}
 }
 
-// isExplicit reports whether a key is non-zero, and an input that outranks the [serverDescriptions] has set it or a key
-// below it.
+// isExplicit reports whether a key is non-zero, and an input that outranks the [serverDescriptions]
+// has set it or a key below it.
 func (c *Config) isExplicit(key string) bool {
 	v, exists := keys.Lookup(c, key)
 	return exists && !v.IsZero() && c.keyTracker.States(key)
@@ -108,7 +108,6 @@ func (c *Config) explicitValue(key string) string {
 	return textIf(c.isExplicit(key), v.String())
 }
 
-// retractDescriptions undoes [Config.applyDescriptions].
 func (c *Config) retractDescriptions() {
 	for _, l := range c.keyTracker.Leaves() {
 		if origin, _ := c.keyTracker.Written(l.Path); origin.Kind == keys.Described {
@@ -194,8 +193,8 @@ func (s serverKeySync) mergeDescription(from *userServers, supplied []string) {
 	s.Cache = cmp.Or(s.Cache, from.Cache)
 }
 
-// toCommonKey returns the common key that a key of a prefill or decode pool overrides. Other keys are returned
-// unchanged.
+// toCommonKey returns the common key that a key of a prefill or decode pool overrides.
+// Other keys are returned unchanged.
 func toCommonKey(key string) string {
 	return commonKey(servercmd.Prefill, commonKey(servercmd.Decode, key))
 }

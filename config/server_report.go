@@ -121,8 +121,8 @@ func hardwareOf(s *trace.Server) map[string]string {
 	return hardwareByKey
 }
 
-// resolve builds a configuration from the fleet's commands and r.arguments alone, and resolves it as far as it is
-// valid.
+// resolve builds a configuration from the fleet's commands and r.arguments alone,
+// and resolves it as far as it is valid.
 func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
 	c := new(Defaults())
 	c.loader = r.userConfig.loader
@@ -185,8 +185,8 @@ func runsAlike(a, b *Config) bool {
 		})
 }
 
-// effectiveValue returns, as text, the value that a resolved pool uses for a common key. Null and empty values are put
-// in words.
+// effectiveValue returns, as text, the value that a resolved pool uses for a common key.
+// Null and empty values are put in words.
 func (p *pool) effectiveValue(key string) string {
 	if v := p.deployment().InEffect(key); v != nil {
 		return fmt.Sprint(v)
@@ -197,8 +197,8 @@ func (p *pool) effectiveValue(key string) string {
 	return "none"
 }
 
-// readReport returns a report's description of its servers, and the configuration that [reportReader.resolve] builds
-// for them.
+// readReport returns a report's description of its servers,
+// and the configuration that [reportReader.resolve] builds for them.
 func (c *Config) readReport(report *serverinfo.Report) (*serverDescription, *Config, error) {
 	reader, err := c.newReportReader(report)
 	if err != nil {
@@ -302,8 +302,8 @@ func cacheOf(r *serverinfo.Report, deployment *deploy.Deployment) (blocks int, f
 }
 
 // observeCache records the report's KV cache as observed on the resolved servers, with warnings if its size is
-// implausible. With hasCommand, the GPU memory utilization counts as known, because a command that omits it uses the
-// default.
+// implausible. With hasCommand, the GPU memory utilization counts as known,
+// because a command that omits it uses the default.
 func (s *serverDescription) observeCache(report *serverinfo.Report, servers *Config, hasCommand bool) {
 	pools := servers.pools()
 	deployment := pools[0].deployment()
@@ -337,8 +337,8 @@ func (s *serverDescription) observeCache(report *serverinfo.Report, servers *Con
 	}
 }
 
-// WithReport returns a copy of b whose unset keys are filled in from a report of its servers. It is for this module's
-// own packages.
+// WithReport returns a copy of b whose unset keys are filled in from a report of its servers.
+// It is for this module's own packages.
 func (b *Base) WithReport(report *serverinfo.Report) (*Base, error) {
 	next := b.clone()
 	err := next.config.applyReport(report, true)

@@ -41,8 +41,8 @@ type Options struct {
 	// Progress, if set, is called periodically with the numbers of ended and total calls, from the
 	// goroutine of Run.
 	Progress func(ended, calls int)
-	// PolicyLog, if set, receives the error output of the policy program. Otherwise errors quote the end of that
-	// output.
+	// PolicyLog, if set, receives the error output of the policy program.
+	// Otherwise errors quote the end of that output.
 	PolicyLog io.Writer
 
 	predictionDir string                           // the final folder of a replay's prediction, or ""

@@ -79,8 +79,8 @@ func (c *Config) checkSizes() error {
 	return nil
 }
 
-// checkTrialSize rejects a size of one pool that makes the fleet too large for the simulator's memory. It modifies that
-// pool.
+// checkTrialSize rejects a size of one pool that makes the fleet too large for the simulator's memory.
+// It modifies that pool.
 func checkTrialSize(pools []*pool, poolIndex, instances int) error {
 	p := pools[poolIndex]
 	p.numInstances, p.Cluster.Scaling.Policy = instances, fleet.None

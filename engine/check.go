@@ -52,7 +52,6 @@ func (s *Settings) checkShared() error {
 	return problems.Err()
 }
 
-// appliesOnlyTo is the message for a setting of another backend.
 func (s *Settings) appliesOnlyTo(backend string) *usererr.Error {
 	return usererr.New("%s applies only to %s, but the engine is %s",
 		usererr.This, productName(backend), productName(s.Backend)).

@@ -35,8 +35,8 @@ type Request struct {
 	// at MaxTokens. Some schedulers plan with the client's parameters.
 	ClientLimit int32
 	IgnoreEOS   bool
-	// NoPriority: the client sent no priority. Priority is then 0, which is vLLM's default, but SGLang serves such a
-	// request last.
+	// NoPriority: the client sent no priority. Priority is then 0, which is vLLM's default,
+	// but SGLang serves such a request last.
 	NoPriority bool
 }
 

@@ -10,8 +10,8 @@ import (
 // the same requests again, with the effect of [Rank.Complete] and [Rank.Schedule].
 //
 // Rounds are the fast path for speculation and pipelines. A [Stretch] cannot be planned there, because the accepted
-// drafts are sampled at random, or the requests take turns. So a round runs only when its time has come, and is never
-// undone.
+// drafts are sampled at random, or the requests take turns.
+// So a round runs only when its time has come, and is never undone.
 //
 // work has one element for each rank. Between SteadyRounds and EndRounds, only Round and
 // [Tiered.Look] may be called.

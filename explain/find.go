@@ -207,8 +207,8 @@ func searchLog(log io.ReadSeeker, request string, d *routing.Decision) ([]byte, 
 		return line, err
 	}
 
-	// No line has the exact id. The second pass also accepts the ids of older runs, and collects similar ids for the
-	// error.
+	// No line has the exact id. The second pass also accepts the ids of older runs,
+	// and collects similar ids for the error.
 	if _, err := log.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}

@@ -57,8 +57,8 @@ func hasRoutingEvents(r *rundir.Record) bool {
 	return r.Handoff != nil || r.Loss != nil || r.RouterQueueMs > 0 || hasNoInstance
 }
 
-// findLaterDecisions fills s.Later from the routing log. It skips the scan if the request's record rules out a second
-// decision.
+// findLaterDecisions fills s.Later from the routing log.
+// It skips the scan if the request's record rules out a second decision.
 func (s *Story) findLaterDecisions(run *rundir.Run) error {
 	if s.Record != nil && !hasRoutingEvents(s.Record) {
 		return nil

@@ -52,7 +52,6 @@ func formatServerCount(d *routing.Decision, n int32) string {
 	return fmt.Sprint(n)
 }
 
-// noteTruncated adds a note if the log omits candidates.
 func noteTruncated(b *textBuilder, shown, total int) {
 	if total > shown {
 		fmt.Fprintf(b, "  The log lists only the best of %d candidates.\n", total)

@@ -297,7 +297,6 @@ func splitWinner[C any](candidates []C, isWinner func(*C) bool) (*C, []C) {
 // maxParagraphWidth is the width of paragraphs, unless the screen is narrower.
 const maxParagraphWidth = 100
 
-// textBuilder collects the text of an explanation.
 type textBuilder struct {
 	strings.Builder
 	width int // screen width in columns

@@ -56,7 +56,6 @@ type Bill struct {
 	total Sizes // all pools; Ready counts every billed instance
 }
 
-// poolBill is one pool's part of a [Bill].
 type poolBill struct {
 	PoolInfo
 	sizes                  Sizes

@@ -96,8 +96,8 @@ func (m *loadMargin) markBacklogged(s *Snapshot) {
 	}
 }
 
-// hasLongQueue reports whether an instance is ready and its queue exceeds both two requests and one second's worth of
-// its arrivals.
+// hasLongQueue reports whether an instance is ready and its queue exceeds both two requests and
+// one second's worth of its arrivals.
 func hasLongQueue(s *Snapshot, in *Instance) bool {
 	p := &s.Pools[0]
 	n := float64(len(p.Instances))
@@ -123,8 +123,8 @@ func (m *loadMargin) learnLimit(s *Snapshot, load, safeLoad float64, missed bool
 }
 
 // sizeForDemand returns the number of instances that serve the demand at the load limit. If the latest safe load is
-// below the limit, the pool keeps as many of its present instances as the safe load requires, but adds none on that
-// account.
+// below the limit, the pool keeps as many of its present instances as the safe load requires,
+// but adds none on that account.
 func (m *loadMargin) sizeForDemand(s *Setup, p *Pool, currentSize int) int {
 	return max(
 		s.sizeWithHysteresis(p.Demand/m.limit, currentSize),

@@ -35,8 +35,8 @@ func (b *gpuBudget) checkProposal(desired poolCounts) bool {
 	return b.canAfford(desired)
 }
 
-// clamp scales sizes that exceed the budget down until they fit. The decode pool gets the GPUs that the prefill pool
-// leaves.
+// clamp scales sizes that exceed the budget down until they fit.
+// The decode pool gets the GPUs that the prefill pool leaves.
 func (b *gpuBudget) clamp(n poolCounts) poolCounts {
 	first := (b.maxGPUs - b.minSizes[1]*b.gpusPerInstance[1]) / b.gpusPerInstance[0]
 	if !b.isPair() {

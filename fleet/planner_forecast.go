@@ -45,8 +45,8 @@ func (t *trafficMeans) uncachedTokens(tokens float64) int64 {
 }
 
 // sizesForForecast ends an interval, and returns the proposed sizes for the next
-// (dynamo/planner/core/throughput_scaling.py). No pool gets a proposal if a forecast length or any pool's capacity is
-// 0.
+// (dynamo/planner/core/throughput_scaling.py). No pool gets a proposal if a forecast length or any
+// pool's capacity is 0.
 func (p *dynamoPlanner) sizesForForecast() (proposals poolCounts) {
 	t, predictorName := &p.traffic, *p.LoadPredictor
 	rate := t.requestPredictor.updateForecast(predictorName, t.endInterval()) /

@@ -63,7 +63,6 @@ func withPrompts(pass latency.Pass, n, chunkTokens, priorTokens int64) latency.P
 	return pass
 }
 
-// decodePass returns a pass that decodes n requests of the given context.
 func (p *Profile) decodePass(n, context int64) latency.Pass {
 	pass := p.emptyPass()
 	pass.AddVerify(1+p.Drafts, context)

@@ -113,8 +113,8 @@ func (s *Setup) rowApplies(r *table.Row) bool {
 	return false
 }
 
-// readTable reads a CSV file. A file that cannot be opened is reported as an error in the setting "path", with columns
-// in the advice.
+// readTable reads a CSV file. A file that cannot be opened is reported as an error in the setting "path",
+// with columns in the advice.
 func readTable(path, columns string) (*table.Table, error) {
 	f, err := input.Open(path)
 	if err != nil {

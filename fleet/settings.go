@@ -55,8 +55,8 @@ func Defaults() Settings {
 	}
 }
 
-// Most returns the maximum size of a pool with the given initial size. It does not apply to the policies schedule and
-// hpa.
+// Most returns the maximum size of a pool with the given initial size.
+// It does not apply to the policies schedule and hpa.
 func (s Settings) Most(initial int) int {
 	return optional.Or(s.Max, max(64, s.Min, initial))
 }
@@ -130,7 +130,6 @@ func checkMs(p *setting.Problems, field string, ms *float64, minMs float64) {
 	}
 }
 
-// missingError returns the error for a missing setting. description says what to set it to.
 func missingError(field, description string) error {
 	return invalid.Setting(field, "missing", usererr.Missing(usererr.This).Remedy("Set it to %s.", description))
 }

@@ -187,8 +187,8 @@ func (sp *sloPolicy) slack(c *Completion) (factor, spanMs float64) {
 		}
 
 		// budgetMs is the delay that the request can bear. Under P/D disaggregation each pool may use half of it, plus
-		// what the other pool leaves of its half. If the other pool alone exceeds the budget, this pool cannot save the
-		// request.
+		// what the other pool leaves of its half. If the other pool alone exceeds the budget,
+		// this pool cannot save the request.
 		budgetMs := float64((goal.boundMs - idleMs) * (1 - sp.Headroom))
 		if f := max(budgetMs-otherDelayMs, budgetMs/2) / poolDelayMs; poolDelayMs > 0 && otherDelayMs <= budgetMs && f < factor {
 			factor, spanMs = f, c.E2EMs

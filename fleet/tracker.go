@@ -9,8 +9,8 @@ func trackerKeys(policyKeys ...string) []string {
 
 // targetTracker is the part that the policies utilization, queue and slo share. Each has a rule that gives a size, and
 // the tracker decides when to apply that size. The tracker scales up at once, counting instances that are still
-// starting. It scales down after the pool has been too large for the whole cooldown, to the largest size wanted in that
-// time.
+// starting. It scales down after the pool has been too large for the whole cooldown,
+// to the largest size wanted in that time.
 type targetTracker struct {
 	Setup
 	// sizeRule returns the size that the pool should have. currentSize includes starting instances.

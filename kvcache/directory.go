@@ -16,8 +16,8 @@ type Directory struct {
 	nodesAfterSweep int
 	onChange        func(Change)
 	// recentNodes is a shortcut to recently added nodes, by the hash of their last block. A request stores its output
-	// block by block, each with its own time and thus in its own node. Without the shortcut, each store would walk all
-	// those nodes.
+	// block by block, each with its own time and thus in its own node.
+	// Without the shortcut, each store would walk all those nodes.
 	recentNodes [numRecentSlots]int32
 }
 
@@ -170,8 +170,8 @@ func (d *Directory) withdrawEntry(n, e int32, atMs float64) {
 	}
 }
 
-// dropEntry drops entry e of node n. It also removes the node and its ancestors, if that leaves them without entries
-// and children.
+// dropEntry drops entry e of node n. It also removes the node and its ancestors,
+// if that leaves them without entries and children.
 func (d *Directory) dropEntry(n, e int32) {
 	d.removeEntry(n, e)
 	for n != rootNode && d.nodes[n].firstEntry == noIndex && d.nodes[n].numChildren == 0 {
@@ -282,8 +282,8 @@ func (d *Directory) walkStart(hashes []uint64, blocks int32) int32 {
 }
 
 // splitNode splits node n at block m, and returns the new node for the blocks before m. Windows and states stay with
-// the later part. The earlier part counts as more recently used, so that the end of a run is evicted before its
-// beginning.
+// the later part. The earlier part counts as more recently used,
+// so that the end of a run is evicted before its beginning.
 func (d *Directory) splitNode(n, m int32) int32 {
 	return d.split(n, m, func(high, low int32) {
 		d.entries[low].data.deviceHasStates = false

@@ -32,8 +32,8 @@ func (s Source) Tier() Tier {
 	return RemoteTier
 }
 
-// Holder returns the remote owner of the blocks. For host memory or a store it returns finder, the instance that looked
-// for them.
+// Holder returns the remote owner of the blocks. For host memory or a store it returns finder,
+// the instance that looked for them.
 func (s Source) Holder(finder int32) int32 {
 	if s.Host || s.Store {
 		return finder
@@ -44,8 +44,8 @@ func (s Source) Holder(finder int32) int32 {
 // nodeRange is the part of a block sequence that lies on one node.
 type nodeRange struct{ node, lo, hi int32 }
 
-// matchRanges returns the existing nodes along blocks [from, limit) of hashes, without splitting any. It appends to
-// buf.
+// matchRanges returns the existing nodes along blocks [from, limit) of hashes, without splitting any.
+// It appends to buf.
 func (d *Directory) matchRanges(buf []nodeRange, hashes []uint64, from, limit int32) []nodeRange {
 	parent := rootNode
 	for block := int32(0); block < limit; {

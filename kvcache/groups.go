@@ -139,7 +139,6 @@ func fastDiv(a, b int) int {
 
 func ceilDiv(a, b int) int { return fastDiv(a+b-1, b) }
 
-// floorToUnit rounds a position down to the unit.
 func (g *Groups) floorToUnit(position int) int { return fastDiv(position, g.unitTokens) * g.unitTokens }
 
 // neededBlocks returns the blocks [lo, hi) of a window or state that a request needs in order to go on from a position.

@@ -18,8 +18,8 @@ const (
 )
 
 // evictableCopy is an item of a queue. A release writes a fresh negative mark both here and into resumeBlocks.refs of
-// the copy. A hit overwrites the mark in refs. The two then differ, which makes the item stale without a search of the
-// queue.
+// the copy. A hit overwrites the mark in refs. The two then differ,
+// which makes the item stale without a search of the queue.
 type evictableCopy struct{ copy, mark int32 }
 
 // evictableQueue is a first-in, first-out queue. The items before head have been consumed.
@@ -29,8 +29,8 @@ type evictableQueue struct {
 }
 
 // release drops one reference to each of the copies, in which each table entry has one consecutive element per group.
-// It goes group by group, last entry first. It queues the copies that lose their last reference, and returns their
-// number.
+// It goes group by group, last entry first. It queues the copies that lose their last reference,
+// and returns their number.
 func (q *evictableQueue) release(copies []int32, groups int, refs []int32, mark int32) (n int) {
 	if cap(q.copies)-len(q.copies) < len(copies) {
 		q.makeRoom(len(copies))
@@ -89,15 +89,15 @@ func (g *Groups) queueForEviction(queue uint32, n int) {
 		pool.pushNewest(&pool.evictionQueue, pool.newEntry(resumeNode, blockCopy{lease: queue, numBlocks: int32(n)}))
 	}
 
-	// A copy has at most one valid item. So once the queue is over twice as long as there are copies, most items are
-	// stale.
+	// A copy has at most one valid item. So once the queue is over twice as long as there are copies,
+	// most items are stale.
 	if q := &g.evictableQueues[queue]; len(q.copies)-q.head > 2*len(g.resumeCache.refs)+len(pool.entries)/2 {
 		g.compactQueue(queue)
 	}
 }
 
-// evictCopies evicts at most n of the copies that placeholder e represents. e must be first in the pool's eviction
-// order.
+// evictCopies evicts at most n of the copies that placeholder e represents.
+// e must be first in the pool's eviction order.
 func (g *Groups) evictCopies(e, n int32) {
 	pool := g.pool
 	placeholder := &g.pool.entries[e].data

@@ -256,8 +256,8 @@ func (g *Groups) periodicPointNeeds(spec *groupSpec, i int) bool {
 }
 
 // Release frees all blocks of a table, group by group and last block first. It first caches the decode state (see
-// decodeStateEntry). If the request has finished normally, an older state of its conversation is marked for early
-// eviction.
+// decodeStateEntry). If the request has finished normally,
+// an older state of its conversation is marked for early eviction.
 func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 	for i := range g.specs {
 		spec := &g.specs[i]

@@ -66,7 +66,6 @@ func (r *resumeBlocks) removeSet(s int32) {
 	r.freeSets = append(r.freeSets, s)
 }
 
-// grow doubles the room for sets.
 func (r *resumeBlocks) grow() {
 	oldLen := len(r.sets)
 	oldBuckets := r.buckets
@@ -134,7 +133,6 @@ func (r *resumeBlocks) appendOldest(dst []int32, key uint64, groups int) []int32
 	return dst
 }
 
-// inAllGroups reports whether all groups of a spec have the block with the key.
 func (r *resumeBlocks) inAllGroups(key uint64, groups int) bool {
 	numCopies := 0
 	for s := range r.setsWithKey(key) {
@@ -179,8 +177,8 @@ func (g *Groups) cacheEntry(specIndex int, t *Table, i int) (set int32) {
 		row.copyNumbers = append(row.copyNumbers, first+group)
 	}
 
-	// Keep cachedEntries and copyNumbers in ascending order. A decode state is cached late, and can lie before a
-	// periodic one.
+	// Keep cachedEntries and copyNumbers in ascending order.
+	// A decode state is cached late, and can lie before a periodic one.
 	for pos := len(row.cachedEntries) - 1; pos > 0 && row.cachedEntries[pos-1] > i; pos-- {
 		row.cachedEntries[pos] = row.cachedEntries[pos-1]
 		row.cachedEntries[pos-1] = i

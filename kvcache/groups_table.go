@@ -100,8 +100,8 @@ func (g *Groups) groupHashes(t *Table, specIndex int) []uint64 {
 	return result
 }
 
-// entryKey identifies entry i of a spec by the prefix that ends with it. A key is odd, so even values can serve as
-// markers.
+// entryKey identifies entry i of a spec by the prefix that ends with it.
+// A key is odd, so even values can serve as markers.
 func (spec *groupSpec) entryKey(t *Table, i int) uint64 {
 	n := (i + 1) * spec.hashesPerBlock
 	if n > len(t.prefixHashes) {
@@ -118,7 +118,6 @@ func (spec *groupSpec) keyAt(t *Table, position int) uint64 {
 	return spec.entryKey(t, position/spec.blockSize-1)
 }
 
-// hashPrefixes fills the first n prefix hashes.
 func (t *Table) hashPrefixes(n int) {
 	numFilled := len(t.prefixHashes)
 	h := uint64(0x9E3779B97F4A7C15)
@@ -216,8 +215,8 @@ func (g *Groups) Held(t *Table) (n int) {
 }
 
 // Spare returns an upper bound on how far a decoding request's block count can fall in later passes. The request keeps
-// at least one state in each state group. A window keeps its lookback, the tokens in flight (whose number is lag), and
-// the new token.
+// at least one state in each state group. A window keeps its lookback,
+// the tokens in flight (whose number is lag), and the new token.
 func (g *Groups) Spare(t *Table, lag int) (n int) {
 	for i := range g.specs {
 		switch spec := &g.specs[i]; {

@@ -5,7 +5,6 @@ package kvcache
 // hashes, so reports are converted to ranges of those hashes. They cover only the public hashes: those of
 // the prompt, and of an output that others may look up.
 
-// groupWatcher is the state of a [Groups] that reports its blocks.
 type groupWatcher struct {
 	onEvict     func(hashes []uint64, lo, hi int32, step int)
 	news        []News

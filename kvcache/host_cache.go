@@ -157,8 +157,8 @@ func (d *Directory) touchEntry(host *hostCache, e int32) {
 	d.pushNewest(&host.lru, e)
 }
 
-// evictFromHost evicts up to toEvict unpinned blocks from an instance's host memory, least recently used
-// first.
+// evictFromHost evicts up to toEvict unpinned blocks from an instance's host memory,
+// least recently used first.
 func (d *Directory) evictFromHost(instance, toEvict int32, atMs float64) {
 	host := &d.hosts[instance]
 	for e := host.lru.oldest; e != noIndex && toEvict > 0; {

@@ -9,8 +9,8 @@ import (
 // Pool is a fixed number of KV blocks, like vLLM's BlockPool. Each is free, active (referenced) or
 // evictable (unreferenced but still cached). Exported names call an evictable block idle.
 //
-// Cached content lies in a [prefixTree]. A node is a run of blocks, and each of its entries is one physical copy of
-// that run.
+// Cached content lies in a [prefixTree]. A node is a run of blocks,
+// and each of its entries is one physical copy of that run.
 //
 // Eviction is lazy: allocation raises the active count at once, and the displaced runs are dropped at the next lookup.
 // Callers cannot observe the delay.

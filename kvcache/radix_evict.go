@@ -50,7 +50,6 @@ func (t *Radix) MakeRoom(tokens int) bool {
 	return (!t.hasWindows || t.makeSideRoom(tokens)) && fits
 }
 
-// makePageRoom is [Radix.MakeRoom] for the pages alone.
 func (t *Radix) makePageRoom(tokens int) bool {
 	for t.freeTokens < tokens && t.evictableTokens > 0 {
 		n := t.leaves.victimHeap[0].node

@@ -32,8 +32,8 @@ func (t *Radix) missingWindows(c *Claim, tokens int) int {
 	return max(0, t.Up(tokens)-max(c.heldTokens, c.side.retiredTokens))
 }
 
-// HoldStates sets the number of states that c owns to n, and evicts to make room. It returns false if eviction cannot
-// free enough.
+// HoldStates sets the number of states that c owns to n, and evicts to make room.
+// It returns false if eviction cannot free enough.
 func (t *Radix) HoldStates(c *Claim, n int) bool {
 	missing := n - c.side.numStates
 	if !t.makeSideRoom(missing) {

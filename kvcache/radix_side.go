@@ -81,8 +81,8 @@ func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
 		n = n.parent
 	}
 
-	// If a node within the lookback has lost its side data, the point moves back to that node's start, and the search
-	// goes on.
+	// If a node within the lookback has lost its side data, the point moves back to that node's start,
+	// and the search goes on.
 	for node := n; node != &t.root && node.to > end-s.lookbackTokens(); node = node.parent {
 		if !node.side.isPresent {
 			n = node.parent
@@ -92,8 +92,8 @@ func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
 	return n, end
 }
 
-// touchSideData marks side data as used: the state of tip, or the window that ends at tip plus one page before that
-// window.
+// touchSideData marks side data as used: the state of tip,
+// or the window that ends at tip plus one page before that window.
 func (t *Radix) touchSideData(tip *Prefix) {
 	s := t.sidePool
 	from := tip.to - 1

@@ -29,8 +29,8 @@ func (s *Stores) Pack() {
 	s.dir.trimsHashes = false
 }
 
-// Enlarge raises a store's capacity to at least the given number of blocks. It creates any missing stores up to that
-// index.
+// Enlarge raises a store's capacity to at least the given number of blocks.
+// It creates any missing stores up to that index.
 func (s *Stores) Enlarge(store int32, blocks int64) {
 	s.dir.Grow(int(store)+1-len(s.dir.hosts), 0)
 	host := &s.dir.hosts[store]
@@ -113,8 +113,8 @@ func (s *Stores) forgetEvicted() {
 	s.listedBlocks = s.storedBlocks
 }
 
-// Resume is [Directory.Resume] for a store. It returns the number of blocks that it allocated for the windows and
-// states.
+// Resume is [Directory.Resume] for a store. It returns the number of blocks that it allocated
+// for the windows and states.
 func (s *Stores) Resume(store int32, hashes []uint64, prefixBlocks, stateBlocks int32) (added int32) {
 	before := s.dir.hosts[store].usedBlocks
 	added = s.dir.addResumePoint(store, hashes, prefixBlocks, stateBlocks, 0)

@@ -132,8 +132,8 @@ func (t *prefixTree[E]) newNode(nd node) int32 {
 }
 
 // split splits node n at block m and returns a new node for the part before m. n keeps the rest, so the leases and
-// children at its end stay valid. Each entry is duplicated, and onDuplicate is called with the original and its
-// duplicate.
+// children at its end stay valid. Each entry is duplicated,
+// and onDuplicate is called with the original and its duplicate.
 func (t *prefixTree[E]) split(n, m int32, onDuplicate func(high, low int32)) int32 {
 	low := t.newNode(node{})
 	high := &t.nodes[n]
@@ -214,7 +214,6 @@ func (t *prefixTree[E]) removeNode(n int32) {
 	t.freeNodes = append(t.freeNodes, n)
 }
 
-// addEntry appends an entry to a node.
 func (t *prefixTree[E]) addEntry(n int32, data E) int32 {
 	e := t.newEntry(n, data)
 	link := &t.nodes[n].firstEntry

@@ -95,7 +95,6 @@ func (t *childTable) put(s childSlot) {
 	t.slots[i] = s
 }
 
-// grow doubles the table.
 func (t *childTable) grow() {
 	old := t.slots
 	t.slots = make([]childSlot, 2*len(old))

@@ -42,7 +42,6 @@ func (s *Settings) VaryingFront(m Model) *Front {
 		return front
 	}
 
-	// prompt_token_us replaces the time per token, in a copy of the model's front end.
 	overridden := *cmp.Or(front, &Front{Ms: s.Front(m)})
 	overridden.TokenMs = *s.PromptTokenUs / 1000
 	overridden.IDMs = min(overridden.IDMs, overridden.TokenMs)

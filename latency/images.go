@@ -5,8 +5,8 @@ import "math"
 // Images predicts the time that an instance spends on the images in prompts, besides prefilling their tokens
 // (docs/design/latency.md, "Images").
 type Images struct {
-	// Host times per image token. QueueMs is spent in a queue before the engine, and UnpackMs on the scheduler's
-	// thread.
+	// Host times per image token. QueueMs is spent in a queue before the engine,
+	// and UnpackMs on the scheduler's thread.
 	QueueMs, UnpackMs float64
 	Queues            int // per instance; each rank uses one queue
 
@@ -59,8 +59,8 @@ func (m *Images) PassMs(p *Pass) float64 {
 }
 
 // AddImages adds the images in a prefill chunk of n new tokens; before is the number of tokens that precede the chunk.
-// A prompt's images are assumed to be equally large and to be its last tokens, so a prefix hit covers the oldest images
-// first.
+// A prompt's images are assumed to be equally large and to be its last tokens,
+// so a prefix hit covers the oldest images first.
 func (p *Pass) AddImages(n, before int64, images, imageTokens, promptTokens int32) {
 	end := int64(promptTokens)
 	if newImageTokens := min(before+n, end) - max(before, end-int64(imageTokens)); newImageTokens > 0 {

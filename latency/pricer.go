@@ -26,7 +26,6 @@ func NewPricer(m Model) Pricer {
 	return &plainPricer{model: m}
 }
 
-// customPricer returns the Pricer that m makes, or nil.
 func customPricer(m Model) Pricer {
 	if maker, ok := m.(PricerMaker); ok {
 		return maker.PricerFor(m)

@@ -59,8 +59,8 @@ func (s *Shares) Fractions() map[string]float64 {
 	return fractions
 }
 
-// Sourced is implemented by models that track the provenance of their times. A run reports the fraction of each
-// provenance.
+// Sourced is implemented by models that track the provenance of their times.
+// A run reports the fraction of each provenance.
 type Sourced interface {
 	// Shares splits the time of a pass by provenance. A model whose times all have the same provenance may return any
 	// positive value for it.

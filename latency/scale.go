@@ -10,8 +10,8 @@ import (
 // Scale wraps m to divide prefill times by speedup and decode times by speedup × decodeSpeedup,
 // and to round them to whole nanoseconds (docs/design/latency.md 5). A divisor of 0 is ignored.
 //
-// m need not round its times. A negative prefill time counts as 0. A negative decode time or a non-finite time is an
-// error.
+// m need not round its times. A negative prefill time counts as 0.
+// A negative decode time or a non-finite time is an error.
 func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	s := &scaledModel{raw: m, prefillSpeedup: speedup, decodeSpeedup: speedup * decodeSpeedup}
 	if !isFiniteNonNegative(s.prefillSpeedup) ||
@@ -28,7 +28,6 @@ func Scale(m Model, speedup, decodeSpeedup float64) (Model, error) {
 	return s, nil
 }
 
-// scaledModel is the wrapper that [Scale] returns.
 type scaledModel struct {
 	raw                           Model
 	name                          string
@@ -112,7 +111,6 @@ func (s *scaledModel) scaleDecodes(first *Pass, dst []float64) error {
 	return nil
 }
 
-// wrapError adds the model and the pass to err.
 func (s *scaledModel) wrapError(part string, p *Pass, err error) error {
 	return usererr.New("the latency model %s cannot time the %s of the forward pass %+v: %w", s.name, part, *p, err)
 }

@@ -17,7 +17,6 @@ const (
 	findingNote                 // the text of a finding, which is shown with the findings
 )
 
-// preparationNote is a remark on the preparation of a replay.
 type preparationNote struct {
 	kind    noteKind
 	text    string

@@ -51,8 +51,8 @@ type failedAttempt struct {
 }
 
 // startAttempt starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the
-// loop. The goroutine posts a token count only when the count reaches call.reportAtTokens, so most tokens cost the loop
-// nothing.
+// loop. The goroutine posts a token count only when the count reaches call.reportAtTokens,
+// so most tokens cost the loop nothing.
 func (l *eventLoop) startAttempt(call *activeCall) {
 	call.attempts++
 	mode := call.payload.modes[call.targetIndex]

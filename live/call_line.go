@@ -66,7 +66,6 @@ func appendNumber(text []byte, v float64) []byte {
 	return strconv.AppendFloat(text, v, 'f', -1, 64)
 }
 
-// appendLine appends an item as a line of JSON.
 func appendLine[T any](text []byte, item *T) []byte {
 	line, err := json.Marshal(item)
 	if err != nil {

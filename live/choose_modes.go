@@ -77,12 +77,10 @@ var levelsOf = map[string][]force.Level{
 	TokensNone:   {force.Floating},
 }
 
-// acceptsLevel reports whether the tokens setting allows a level.
 func (s *Settings) acceptsLevel(l force.Level) bool {
 	return s.Tokens == Auto || slices.Contains(levelsOf[s.Tokens], l)
 }
 
-// checkMode rejects a forcing mode that conflicts with the tokens setting.
 func (s *Settings) checkMode(m force.Mode) error {
 	if !s.acceptsLevel(m.Level()) {
 		conflict := usererr.Conflict(usererr.This.To(m.Name()), usererr.Key("tokens").To(s.Tokens)).

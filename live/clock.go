@@ -18,7 +18,6 @@ func (c *runClock) nowMs() float64 {
 	return float64(int64(time.Since(c.base))-c.originNs.Load()) / 1e6
 }
 
-// restart resets the clock to 0.
 func (c *runClock) restart() { c.originNs.Store(int64(time.Since(c.base))) }
 
 // msToDuration converts ms to a Duration, saturating on overflow.

@@ -29,7 +29,6 @@ type bodyEncoder struct {
 	pending      sync.WaitGroup       // bodies being encoded
 }
 
-// nodeRef identifies a call of a task.
 type nodeRef struct {
 	task *trace.Task
 	node int32

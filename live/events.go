@@ -80,7 +80,6 @@ func (o *callOutcome) answer() *wire.Answer {
 	}
 }
 
-// unansweredOutcome returns the outcome of a call that has no response.
 func unansweredOutcome(r *callRelease, status metrics.Status, reason, detail string, atMs float64) *callOutcome {
 	nan := number(math.NaN())
 	return &callOutcome{Release: r, Target: -1, SentMs: nan, Line: callLine{

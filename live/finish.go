@@ -113,7 +113,6 @@ func recoverRepetition(dir string) (*Repetition, error) {
 	return history.write(dir)
 }
 
-// write rebuilds the repetition and writes its files.
 func (h *journalHistory) write(dir string) (*Repetition, error) {
 	draft, err := rundir.Redo(dir)
 	if err != nil {
@@ -134,7 +133,6 @@ func (h *journalHistory) write(dir string) (*Repetition, error) {
 	return rep, err
 }
 
-// journalHistory is the contents of a journal.
 type journalHistory struct {
 	plan         *repetitionPlan
 	settings     Settings

@@ -142,8 +142,8 @@ func (r *Result) isFinished(repetitions int) bool {
 	return len(r.Repetitions) == repetitions
 }
 
-// replaceOldRun lets a finished run replace the earlier run. An unfinished run stays in its folder beside the earlier
-// one.
+// replaceOldRun lets a finished run replace the earlier run.
+// An unfinished run stays in its folder beside the earlier one.
 func (f *outputFolders) replaceOldRun(result *Result, finished bool) error {
 	f.mu.Lock() // an abort waits for the move
 	defer f.mu.Unlock()

@@ -34,8 +34,8 @@ func (f failedMode) remedy(errorURL string) string {
 	return human.Join("; ", reason, f.way.Advice) + "."
 }
 
-// forcingError says which server cannot reach a level, and how to enable each failed mode. failures must end with the
-// weakest mode.
+// forcingError says which server cannot reach a level, and how to enable each failed mode.
+// failures must end with the weakest mode.
 func forcingError(level force.Level, failures []failedMode) *usererr.Error {
 	url := failures[0].url
 	err := usererr.New("the server at %s cannot be forced to repeat %s", url, level)

@@ -71,7 +71,6 @@ func newJournal(dir string) (*journal, error) {
 	return j, nil
 }
 
-// checkNotRunning returns an error if a replay is writing to dir.
 func checkNotRunning(dir string) error {
 	if linelog.InUse(journalPath(dir)) {
 		return usererr.New("the folder %s is being written by a running replay", dir).

@@ -25,8 +25,8 @@ func (p metricsPage) metricNames() *dialect.Metrics {
 	return &dialect.Metrics{}
 }
 
-// sampleOf turns a server's /metrics into a line of instances.csv. Missing values are −1 or NaN, and ok is false if all
-// are missing.
+// sampleOf turns a server's /metrics into a line of instances.csv.
+// Missing values are −1 or NaN, and ok is false if all are missing.
 func sampleOf(p metricsPage) (s metrics.Sample, ok bool) {
 	names := p.metricNames()
 	s = metrics.Sample{
@@ -109,7 +109,6 @@ func numberOf(m *dto.Metric) float64 {
 	return m.GetUntyped().GetValue()
 }
 
-// labelOf returns the value of a label, or "".
 func labelOf(m *dto.Metric, name string) string {
 	for _, l := range m.GetLabel() {
 		if l.GetName() == name {

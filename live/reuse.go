@@ -5,7 +5,6 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// cacheHit is the cached part of a prompt.
 type cacheHit struct{ cachedTokens, inputTokens int32 }
 
 // recordedHit holds the recorded and the replayed cache hit of a call that completed at endMs.

@@ -185,7 +185,6 @@ func isProcessMetric(name string) bool {
 	return hasMore && slices.Contains([]string{"python", "process", "http", "go", "promhttp"}, first)
 }
 
-// metricValue is one number of a metric.
 type metricValue struct {
 	name, labels string
 	value        float64

@@ -52,8 +52,8 @@ func (w *stallWatch) beat(nowMs float64) {
 }
 
 // longestStallMs returns the longest part of a stall within the time of a call that has just ended, or 0 if that is at
-// most DegradedMs. The heartbeat may not have noticed the latest stall yet, so the time since an overdue beat counts
-// too.
+// most DegradedMs. The heartbeat may not have noticed the latest stall yet,
+// so the time since an overdue beat counts too.
 func (w *stallWatch) longestStallMs(fromMs, toMs float64) (ms float64) {
 	if !(fromMs <= toMs) { // a call that was never sent has a NaN time
 		return 0

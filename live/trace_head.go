@@ -2,15 +2,14 @@ package live
 
 import "github.com/reprise-sim/reprise/trace"
 
-// traceHead is a trace limited to its first tasks.
 type traceHead struct {
 	trace.Trace
 	maxTasks int
 	report   trace.Report
 }
 
-// newTraceHead returns the first maxTasks tasks of t. It reads them to count their calls, and copies the rest of the
-// report from t.
+// newTraceHead returns the first maxTasks tasks of t.
+// It reads them to count their calls, and copies the rest of the report from t.
 func newTraceHead(t trace.Trace, maxTasks int) (*traceHead, error) {
 	head := &traceHead{t, maxTasks, *t.Report()}
 	head.report.Calls = 0

@@ -18,7 +18,6 @@ type WarmCache struct {
 	Tokens int64 `json:"tokens_at_least"`
 }
 
-// prefixHash is the hash of a call's first tokens.
 type prefixHash struct {
 	tokens int32
 	hash   uint64

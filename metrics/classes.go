@@ -79,12 +79,12 @@ func (c *classTally) countRow(r *Row) {
 	}
 }
 
-// fillClasses sets s.PerClass, and adds a finding for each class whose SLO applies to no measured request. s.Measured
-// must be set.
+// fillClasses sets s.PerClass, and adds a finding for each class whose SLO applies to no measured request.
+// s.Measured must be set.
 //
 // A call that was never released has no row, so its class is unknown. Each class is therefore charged with the largest
-// number of such calls that it could have had. This is exact unless the run also leaves calls out on purpose or repeats
-// the trace.
+// number of such calls that it could have had. This is exact unless the run also leaves calls out on
+// purpose or repeats the trace.
 func (t *Tally) fillClasses(s *Summary) error {
 	inTrace := int64(0)
 	for _, calls := range t.setup.Classes {
@@ -149,7 +149,6 @@ func (s *Summary) lowestClass() *ClassSummary {
 // hasClassSLOs reports whether each class must meet the SLO by itself.
 func (s *Summary) hasClassSLOs() bool { return s.Goodput != nil && s.Goodput.SLA.OwnTargets() != nil }
 
-// classTable renders a row for each class.
 func classTable(s *Summary, width int) []string {
 	if len(s.PerClass) == 0 {
 		return nil

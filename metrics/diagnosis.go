@@ -133,8 +133,8 @@ const (
 	minRequestsPerInstance = 5
 )
 
-// longLivedInstances returns the instances of a pool that lived for over half the run, and their requests per ms of
-// life.
+// longLivedInstances returns the instances of a pool that lived for over half the run,
+// and their requests per ms of life.
 func (s *Summary) longLivedInstances(
 	pool []InstanceSummary, uses []Use,
 ) (instances []*InstanceSummary, rates []float64) {

@@ -60,8 +60,8 @@ func (t *Tally) percentilesWithLost(metric int, d *Distribution) (Percentiles, e
 		return percentiles, nil
 	}
 
-	// A percentile whose rank falls among the lost requests stays +Inf. Ranks ascend, so the finite percentiles come
-	// first.
+	// A percentile whose rank falls among the lost requests stays +Inf.
+	// Ranks ascend, so the finite percentiles come first.
 	var ranks []int64
 	for i, percent := range percentileLevels {
 		percentiles[i] = math.Inf(1)

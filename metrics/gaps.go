@@ -32,8 +32,8 @@ type gapRun struct{ n, weight int32 }
 // Add is [Gaps.AddAt] for a run without a [Window].
 func (g *Gaps) Add(gapMs float64) { g.AddAt(gapMs, 0) }
 
-// AddAt adds one gap that ends at atMs. It is for tokens that are not from adjacent passes, whose gaps a [PassLog]
-// lacks.
+// AddAt adds one gap that ends at atMs. It is for tokens that are not from adjacent passes,
+// whose gaps a [PassLog] lacks.
 func (g *Gaps) AddAt(gapMs, atMs float64) {
 	gapMs = max(0, gapMs)
 	g.nonAdjacent.gap.Add(gapMs)

@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// jsonField is a key of a JSON object and a pointer to its value.
 type jsonField struct {
 	key   string
 	value any
@@ -107,8 +106,8 @@ func unmarshalFields(object []byte, fields []jsonField) error {
 	return nil
 }
 
-// pointer returns the pointer to encode from or decode into. It makes a float64 or int64 nullable, except inside
-// omitIfZero.
+// pointer returns the pointer to encode from or decode into.
+// It makes a float64 or int64 nullable, except inside omitIfZero.
 func (f jsonField) pointer() any {
 	switch p := f.value.(type) {
 	case omitIfZero:

@@ -8,8 +8,8 @@ package metrics
 type Ledger struct {
 	// KeepTokens makes rows keep the time of each token.
 	KeepTokens bool
-	// NoGaps turns off the collection of inter-token latencies, which takes time for every token under pipeline
-	// parallelism.
+	// NoGaps turns off the collection of inter-token latencies,
+	// which takes time for every token under pipeline parallelism.
 	NoGaps bool
 
 	chunks        []*[ledgerChunkLen]Row

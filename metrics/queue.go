@@ -35,8 +35,8 @@ func (s *Summary) SetLoad(l *Load) {
 	s.updateOverloadFindings()
 }
 
-// countSlotWait checks again for a standing [Queue], now including the wait for a concurrency slot, which no SLO
-// limits.
+// countSlotWait checks again for a standing [Queue], now including the wait for a concurrency slot,
+// which no SLO limits.
 func (s *Summary) countSlotWait() {
 	w := waitSums{
 		calls:  1,
@@ -51,8 +51,8 @@ func (s *Summary) countSlotWait() {
 }
 
 // allowsAnyWait reports whether a request of the class would meet its SLO however long it waited: s is nil, or bounds
-// only TPOT. It is false for a class without any bound under an SLO for other classes, because such requests are meant
-// to wait.
+// only TPOT. It is false for a class without any bound under an SLO for other classes,
+// because such requests are meant to wait.
 func (s *SLA) allowsAnyWait(class string) bool {
 	if s == nil {
 		return true
@@ -65,15 +65,15 @@ func (s *SLA) allowsAnyWait(class string) bool {
 type waitSums struct {
 	calls, waitMs, e2eMs float64
 
-	// A client cannot see admissions, so the wait is estimated as the TTFT minus a prefill at the best speed seen so
-	// far.
+	// A client cannot see admissions, so the wait is estimated as the TTFT minus a prefill at the
+	// best speed seen so far.
 	minTTFTMs, minMsPerToken float64
 }
 
 func newWaitSums() waitSums { return waitSums{minTTFTMs: math.Inf(1), minMsPerToken: math.Inf(1)} }
 
-// add counts a completed request if measured is set. A request without an admission time updates the best prefill speed
-// either way.
+// add counts a completed request if measured is set.
+// A request without an admission time updates the best prefill speed either way.
 func (w *waitSums) add(r *Row, measured bool) {
 	ms, _ := r.waitMs()
 	if math.IsNaN(r.AdmitMs) && ms > 0 {

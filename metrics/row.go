@@ -122,8 +122,8 @@ const (
 type tokenRun struct {
 	firstPass int
 	numTokens int32
-	// With a stride above 1, the tokens are that many passes apart instead of consecutive. A row's last run has no
-	// stride.
+	// With a stride above 1, the tokens are that many passes apart instead of consecutive.
+	// A row's last run has no stride.
 	stride int32
 }
 
@@ -138,7 +138,6 @@ func (r tokenRun) eachPlainRun(visit func(tokenRun)) {
 	}
 }
 
-// lastPass returns the pass of the last token.
 func (r tokenRun) lastPass() int {
 	return r.firstPass + int(r.numTokens-1)*int(max(1, r.stride))
 }
@@ -146,7 +145,6 @@ func (r tokenRun) lastPass() int {
 // fitsStride reports whether r can be merged into a run with the given stride.
 func (r tokenRun) fitsStride(stride int32) bool { return r.numTokens == 1 || r.stride == stride }
 
-// reset initializes r for a new request.
 func (r *Row) reset(l Label, arrivalMs float64, input, requested int32) {
 	nan := math.NaN()
 	*r = Row{

@@ -17,8 +17,8 @@ type SLA struct {
 	TTFTMs *float64 `yaml:"ttft_ms" json:"ttft_ms,omitempty" doc:"maximum time to first token"`
 	ITLMs  *float64 `yaml:"itl_ms" json:"itl_ms,omitempty" doc:"maximum TPOT; you may write tpot_ms"`
 	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
-	// MakespanMs and Slowdown apply to the tasks that start inside the window. Single requests are not checked against
-	// them.
+	// MakespanMs and Slowdown apply to the tasks that start inside the window.
+	// Single requests are not checked against them.
 	MakespanMs *float64 `yaml:"makespan_ms,omitempty" json:"makespan_ms,omitempty" doc:"maximum time of a task, from its start to its end"`
 	Slowdown   *float64 `yaml:"slowdown,omitempty" json:"slowdown,omitempty" doc:"maximum time of a task, as a multiple of its time alone on the fleet"`
 	// Attain is the attainment that a whole run needs to meet the SLO. It does not affect [SLA.Good].
@@ -105,7 +105,6 @@ func (s *SLA) Validate() error {
 	return problems.Err()
 }
 
-// missingLimitError is the message for an SLO that limits nothing.
 func (s *SLA) missingLimitError() *usererr.Error {
 	if s.Attain != nil {
 		return usererr.Needs(usererr.Key("sla.attain"), "an SLO").Remedy(example.AddSLO)

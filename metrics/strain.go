@@ -149,8 +149,8 @@ func (s *Summary) describeQueue() string {
 }
 
 // upgradeLegacyStrain sets legacyPeriods in a summary of version 0.9.0 or older, which records its periods of overload
-// only as findings. These versions wrote the finding on a standing queue last, and only under an SLO or with a wait for
-// slots.
+// only as findings. These versions wrote the finding on a standing queue last,
+// and only under an SLO or with a wait for slots.
 func (s *Summary) upgradeLegacyStrain() {
 	s.legacyPeriods = lists.Filter(s.Findings, isOverload)
 	waitsForSlots := s.Load != nil && s.Load.SlotWaitMs > 0

@@ -150,8 +150,8 @@ func (t *Tally) fillLatencies(s *Summary, uses []Use) (err error) {
 	return err
 }
 
-// latenciesOf computes the distributions over the given groups. gaps holds the moments of their inter-token gaps over
-// the whole run.
+// latenciesOf computes the distributions over the given groups.
+// gaps holds the moments of their inter-token gaps over the whole run.
 func (t *Tally) latenciesOf(
 	groups []*groupTally, sums [numRequestMetrics]float64, gaps gapMoments,
 ) (latencies Latencies, err error) {

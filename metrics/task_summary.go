@@ -38,8 +38,8 @@ type TaskSummary struct {
 
 	findings   Findings
 	endedTasks int64 // tasks of a population that ended inside the window, also failed and resumed ones
-	// sloTaskCalls counts the calls of the tasks in Targets, and missedTaskCalls the calls of those tasks that missed
-	// the SLO.
+	// sloTaskCalls counts the calls of the tasks in Targets,
+	// and missedTaskCalls the calls of those tasks that missed the SLO.
 	sloTaskCalls, missedTaskCalls int
 }
 
@@ -156,8 +156,8 @@ func (s *TaskSummary) finish(gpus, wantedMs float64, derived bool) {
 	}
 }
 
-// windowFindings returns the findings about the SLO for tasks, the window and the drain. Its arguments are those of
-// finish.
+// windowFindings returns the findings about the SLO for tasks, the window and the drain.
+// Its arguments are those of finish.
 func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings Findings) {
 	const nearlyAll = 0.99 // fraction of the window, since the last arrival comes a little before its end
 	s.Targets.addFindings(&findings)
@@ -234,8 +234,8 @@ func (s *TaskSummary) fields() []jsonField {
 	)
 }
 
-// rateBasis returns a phrase that says where PerHour comes from, or "" if it is the rate of tasks completed in the
-// window.
+// rateBasis returns a phrase that says where PerHour comes from,
+// or "" if it is the rate of tasks completed in the window.
 func (s *TaskSummary) rateBasis() string {
 	hours := (s.EndMs - s.StartMs) / 3.6e6
 	if s.users() > 0 && math.Abs(float64(s.PerHour*hours)-float64(s.Measured)) > 0.5 {
@@ -260,8 +260,8 @@ func (s *TaskSummary) tableRows(load *Load, brief bool) (rows [][2]string) {
 	addIf(!brief || !allEnded, "tasks", fmt.Sprintf("%d started: %d completed, %d failed, %d unfinished",
 		s.Released, s.Completed, s.Failed, s.Unfinished))
 
-	// Prefer the load's task time. Unlike the makespans, it also covers the tasks that are cut off by the run's start
-	// or end.
+	// Prefer the load's task time. Unlike the makespans,
+	// it also covers the tasks that are cut off by the run's start or end.
 	label := "task time"
 	meanS := s.Makespan.Mean / 1000
 	if load != nil && load.TaskS != nil {

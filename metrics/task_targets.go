@@ -142,7 +142,6 @@ func (s *TaskSummary) longTaskFindings() (findings Findings) {
 	return findings
 }
 
-// taskTargets returns nil without an SLO for tasks.
 func (s *Summary) taskTargets() *TaskTargets {
 	if s.Tasks == nil {
 		return nil

@@ -13,8 +13,8 @@ import (
 )
 
 // lookupBacklog keeps pending lookups of token ids in the journal's blob file until their turn comes. A lookup contains
-// the text of its call, so it is encrypted if it holds a secret or the recording is redacted. Only this process has the
-// key.
+// the text of its call, so it is encrypted if it holds a secret or the recording is redacted.
+// Only this process has the key.
 type lookupBacklog struct {
 	recorder *Recorder
 	cipher   cipher.AEAD

@@ -127,7 +127,6 @@ func (c *call) end() {
 	c.finish()
 }
 
-// finish writes the call into the journal, once.
 func (c *call) finish() {
 	c.finishOnce.Do(func() {
 		defer c.recorder.callsInFlight.Done()

@@ -16,8 +16,8 @@ import (
 // CallsSuffix is appended to a trace's file name to name its call log.
 const CallsSuffix = ".calls.jsonl"
 
-// callLogHeader is the first line of the call log. That file accompanies a trace, and has a line for every recorded
-// call.
+// callLogHeader is the first line of the call log.
+// That file accompanies a trace, and has a line for every recorded call.
 type callLogHeader struct {
 	Schema     string         `json:"schema"`
 	Version    int            `json:"version"`

@@ -21,8 +21,8 @@ type deltaEncoder struct {
 	histories *chathistory.HistoryIndex // the messages of the calls
 	// expertPrefixBySeq maps each call to the number of its leading tokens whose MoE expert ids are in the journal.
 	expertPrefixBySeq map[int64]int
-	// imagesByID has the image digests of each conversation that the server may hold, by response id and conversation
-	// id.
+	// imagesByID has the image digests of each conversation that the server may hold,
+	// by response id and conversation id.
 	imagesByID map[string][]uint64
 }
 
@@ -30,7 +30,6 @@ type deltaEncoder struct {
 // are in a scratch file.
 const maxResidentTokens = 8 << 20
 
-// newDeltaEncoder returns an encoder whose scratch file is in dir.
 func newDeltaEncoder(dir string, redacted bool) *deltaEncoder {
 	spill := &scratchFile{dir: dir}
 	return &deltaEncoder{

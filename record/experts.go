@@ -112,8 +112,8 @@ func (w *expertWriter) addToResult(result *Result) {
 
 // addCall writes the rows that a call does not inherit. If they are unusable, it adds an error to nodeErrors instead.
 func (w *expertWriter) addCall(node *trace.Node, c *graph.Call) {
-	// The prompt starts with Keep tokens of the call that it extends, and inherits their experts as far as they are
-	// known.
+	// The prompt starts with Keep tokens of the call that it extends,
+	// and inherits their experts as far as they are known.
 	from := min(w.expertPrefixBySeq[c.Extends], node.Keep)
 	w.expertPrefixBySeq[c.Seq] = from
 
@@ -154,8 +154,8 @@ func (w *expertWriter) addCall(node *trace.Node, c *graph.Call) {
 }
 
 // knownRows returns the known expert ids of a call's positions [from, to), or nil. A server reports no experts for
-// cached tokens, so holes are filled from the earlier call with the same prefix (IDs.Base), then from that call's base,
-// and so on.
+// cached tokens, so holes are filled from the earlier call with the same prefix (IDs.Base),
+// then from that call's base, and so on.
 func (w *expertWriter) knownRows(c *graph.Call, from, to int) (*experts.Table, error) {
 	reported, firstPos, err := w.reportedRows(c)
 	if reported == nil || err != nil {

@@ -63,7 +63,6 @@ func (a *addedFields) mayBeRejection(status int, body []byte) bool {
 	return a.namedInError(body) || (status >= http.StatusBadRequest && a.namedIn(body))
 }
 
-// namedIn reports whether a text names one of the added fields.
 func (a *addedFields) namedIn(text []byte) bool {
 	return slices.ContainsFunc(a.names, func(field string) bool {
 		return bytes.Contains(text, []byte(field))

@@ -94,7 +94,6 @@ func failureReason(c *journal.Call) string {
 	return c.Reason
 }
 
-// summarize counts the contents of a recording.
 func summarize(recording *graph.Recording) *Result {
 	result := &Result{
 		Tasks:      recording.Size.Tasks,

@@ -26,8 +26,8 @@ func (k requestKind) idFields(d *dialect.Dialect) []string {
 }
 
 // longestIDFields returns the longest of the known servers' field lists that include the common field return_token_ids.
-// The recorder sends these fields while the kind of server is unknown, so that the first calls get their expert ids
-// too.
+// The recorder sends these fields while the kind of server is unknown,
+// so that the first calls get their expert ids too.
 func (k requestKind) longestIDFields() (longest []string) {
 	for _, d := range dialect.All {
 		if fields := k.idFields(d); len(fields) > len(longest) && slices.Contains(fields, dialect.ReturnTokenIDs) {

@@ -35,7 +35,6 @@ var sessionHeaders = []struct {
 	{"Session-Id", nil},
 }
 
-// parseIdentity reads a call's identity and attempt number from its headers and path.
 func parseIdentity(h http.Header, pathSession string) (identity journal.Identity, attempt int32) {
 	identity = journal.Identity{
 		Task: h.Get(headerTask), Parent: h.Get(headerParent), Call: h.Get(headerCall),

@@ -12,7 +12,6 @@ import (
 // ids 0 to 255, so a replay can send them.
 const digestTokens = 8
 
-// promptImages describes the images of a prompt.
 type promptImages struct {
 	Digests []uint64 `json:"digests"`
 	Tokens  int32    `json:"tokens,omitempty"` // as the server reported them, or 0
@@ -23,8 +22,8 @@ type idRun struct{ from, to int }
 
 // embedDigests returns a copy of a prompt in which different images have different ids, and the number of its
 // placeholders. Normally each image has one run of placeholders. If the numbers of runs and images differ, as when
-// images are cut into tiles, the first run gets one digest of all images. Without any run, the start of the prompt gets
-// that digest.
+// images are cut into tiles, the first run gets one digest of all images.
+// Without any run, the start of the prompt gets that digest.
 func (p promptImages) embedDigests(prompt []uint32) (marked []uint32, numPlaceholders int32) {
 	if len(p.Digests) == 0 || len(prompt) == 0 {
 		return prompt, 0

@@ -25,8 +25,8 @@ type idLookup struct {
 	// The server's counts, which ids must match; -1 if there is none.
 	PromptTokens int32 `json:"prompt_tokens"`
 	OutputTokens int32 `json:"output_tokens"`
-	// Known holds the call's ids as the journal has them already. Prompt holds the ids of the whole prompt, if they are
-	// known.
+	// Known holds the call's ids as the journal has them already.
+	// Prompt holds the ids of the whole prompt, if they are known.
 	Known  journal.IDs  `json:"known"`
 	Prompt []uint32     `json:"prompt,omitempty"`
 	Images promptImages `json:"images,omitzero"`
@@ -89,7 +89,6 @@ func (l *idLookup) sizeBytes() int {
 	return n
 }
 
-// credentialHeaders returns the headers that hold credentials, or nil.
 func credentialHeaders(header http.Header) (credentials http.Header) {
 	for name, values := range header {
 		if isSecret(name) {

@@ -108,7 +108,6 @@ func validateMark(m *journal.Mark) error {
 	return nil
 }
 
-// nameIfEmpty returns field if value is empty, and "" otherwise.
 func nameIfEmpty(field, value string) string {
 	if value == "" {
 		return field

@@ -63,8 +63,8 @@ func (o Output) reportProgress(fraction float64) {
 	}
 }
 
-// writeRecording writes the trace, call log and expert ids as temporary files, and publishes them once all are
-// complete.
+// writeRecording writes the trace, call log and expert ids as temporary files,
+// and publishes them once all are complete.
 func (o Output) writeRecording(
 	j *journal.Journal, recording *graph.Recording, format string, expertsOut *expertWriter,
 ) (*Result, error) {

@@ -150,7 +150,6 @@ func redactedURL(u *url.URL) string {
 	return v.String()
 }
 
-// randomUint64 returns a cryptographically random number.
 func randomUint64() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // it never fails
@@ -250,7 +249,6 @@ func (r *Recorder) Close(ctx context.Context) error {
 	return r.journal.Close()
 }
 
-// awaitGroup waits for a group, or until ctx ends.
 func awaitGroup(ctx context.Context, group *sync.WaitGroup) {
 	idle := make(chan struct{})
 	go func() {

@@ -12,8 +12,8 @@ import (
 
 const (
 	maxResidentLookups = 64 // calls that wait for ids in memory; further ones wait in the journal
-	// The number of concurrent requests to the server: resolverWorkers during the recording, and closingWorkers after
-	// it.
+	// The number of concurrent requests to the server: resolverWorkers during the recording,
+	// and closingWorkers after it.
 	resolverWorkers, closingWorkers = 2, 8
 )
 
@@ -85,8 +85,8 @@ func (r *idResolver) enqueue(lookup *idLookup) {
 	}
 }
 
-// reserveMemory counts a lookup as waiting in memory. It returns false instead if there is no room or the resolver is
-// closed.
+// reserveMemory counts a lookup as waiting in memory.
+// It returns false instead if there is no room or the resolver is closed.
 func (r *idResolver) reserveMemory(lookup *idLookup) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

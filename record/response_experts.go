@@ -75,8 +75,8 @@ func (c *call) expertTable(promptTokens, outputTokens int) (*experts.Table, erro
 		return nil, err
 	}
 
-	// An inferred number of experts per token is kept for later calls, unless it comes from so few rows that it may be
-	// too high.
+	// An inferred number of experts per token is kept for later calls,
+	// unless it comes from so few rows that it may be too high.
 	const minRowsToInfer = 8
 	if topK == 0 && reported.Rows >= minRowsToInfer && r.inferredTopK.CompareAndSwap(0, int64(reported.TopK)) {
 		r.opts.Log(fmt.Sprintf("expert ids come without a shape and are read as %d in each of %d layers; --experts-per-token corrects that",

@@ -67,8 +67,8 @@ func encodeBasicAuth(u *url.Userinfo) string {
 	return base64.StdEncoding.EncodeToString([]byte(u.Username() + ":" + password))
 }
 
-// urlSecrets returns the credential in the server's URL: the password, or the user name if there is
-// no password.
+// urlSecrets returns the credential in the server's URL: the password,
+// or the user name if there is no password.
 func urlSecrets(server *url.URL) []string {
 	if server.User == nil {
 		return nil

@@ -17,10 +17,8 @@ import (
 // controlPathPrefix is the prefix of the recorder's own endpoints, which are not forwarded.
 const controlPathPrefix = "/reprise/v1/"
 
-// callKey is the context key for a request's call.
 type callKey struct{}
 
-// callFromContext returns the call in ctx, or nil.
 func callFromContext(ctx context.Context) *call {
 	c, _ := ctx.Value(callKey{}).(*call)
 	return c
@@ -70,7 +68,6 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.proxy.ServeHTTP(w, req.WithContext(ctx))
 }
 
-// forwardUnrecorded proxies a request without recording it.
 func (r *Recorder) forwardUnrecorded(w http.ResponseWriter, req *http.Request) {
 	r.updateCounts(func(c *Counts) { c.PassedOn++ })
 	// The upstream may respond before it has read the whole request. Without full duplex, net/http
@@ -98,7 +95,6 @@ func stripPathSession(u *url.URL) (session string) {
 	return name
 }
 
-// setBody sets an in-memory request body.
 func setBody(req *http.Request, body []byte) {
 	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 	req.Body, _ = req.GetBody()

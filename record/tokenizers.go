@@ -77,7 +77,6 @@ func (t *tokenizers) promptIDs(lookup *idLookup) (ids []uint32, from string) {
 	})
 }
 
-// isLlamaCpp reports whether the server's tokenizer is llama.cpp's.
 func (t *tokenizers) isLlamaCpp() bool { return t.recorder.serverDialect.Load() == dialect.LlamaCpp }
 
 // tokenizeConversation tokenizes a conversation. If that fails for Anthropic's API, it retries with the

@@ -6,7 +6,6 @@ const capacityBasis, slotsBasis = "capacity", "slots"
 // loadRule returns the load of a bucket, where 1 means that the bucket is exactly full.
 type loadRule func(BucketView) float64
 
-// loadRule returns the rule that load_basis selects.
 func (s GlobalSettings) loadRule() loadRule {
 	if s.LoadBasis == capacityBasis {
 		return capacityLoad

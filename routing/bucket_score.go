@@ -32,8 +32,8 @@ func init() {
 //	  the other one, idle          0.5 + 0     = 0.5   <- here
 //
 // With ranges that cover all lengths, BucketScore{Length: 1} equals [StrictInputLength]. BucketScore is the policy with
-// the settings `distance: width` and `load_basis: slots`. [NewGlobal] also builds the variants for the other values of
-// these keys.
+// the settings `distance: width` and `load_basis: slots`.
+// [NewGlobal] also builds the variants for the other values of these keys.
 type BucketScore struct{ Length, Load, Cache float64 }
 
 // Needs implements [GlobalRouter].
@@ -107,7 +107,6 @@ func (p BucketScore) route(
 	return BucketChoice{best.id, "lowest_score"}
 }
 
-// scoredBucket is a bucket with its score and tie-breakers.
 type scoredBucket struct {
 	score, penalty, load float64
 	id                   int32

@@ -24,8 +24,8 @@ func init() {
 
 // cacheAware is the policy of that name in vllm-router 0.1.17, sglang-router 0.3.2 and smg 1.13
 // (policies/cache_aware.rs in each). A target's load is its open requests. Its match is the longest prefix of the
-// prompt that was sent to the target before, as a fraction of the prompt. The holders are the targets with the best
-// match.
+// prompt that was sent to the target before, as a fraction of the prompt.
+// The holders are the targets with the best match.
 //
 //  1. If max − min load > balance_abs_threshold and max > balance_rel_threshold × min: the least
 //     loaded target. smg has no such step.

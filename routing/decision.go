@@ -41,8 +41,8 @@ type Decision struct {
 	ViewAgeMs         float64 `json:"view_age_ms,omitempty"` // age of the bucket views
 
 	// BestAvailable is the longest cached prefix of the prompt in the whole service. Regret is BestAvailable minus the
-	// chosen instance's prefix. Both are in blocks, according to the meta stores at the decision, or to KV events under
-	// the KV router.
+	// chosen instance's prefix. Both are in blocks, according to the meta stores at the decision,
+	// or to KV events under the KV router.
 	BestAvailable int32  `json:"best_available_prefix_blocks"`
 	Regret        *int32 `json:"regret_blocks"`
 

@@ -143,8 +143,8 @@ func (j *jsonWriter) writeNonZeroFloat(key string, v float64) {
 	}
 }
 
-// writeFloat writes the shortest decimal that round-trips to v, with an exponent where [json.Marshal]
-// has one.
+// writeFloat writes the shortest decimal that round-trips to v,
+// with an exponent where [json.Marshal] has one.
 func (j *jsonWriter) writeFloat(key string, v float64) {
 	abs := math.Abs(v)
 	switch {

@@ -8,8 +8,8 @@ type Observed struct {
 	Waiting int32   `json:"waiting,omitempty"`  // at the last scrape; optimized_baseline adds what it has sent since
 	KVUsage float64 `json:"kv_usage,omitempty"` // at the last scrape
 
-	// Tokens counts the unmatched prompt tokens of this request, and of the target's requests that have no first token
-	// yet.
+	// Tokens counts the unmatched prompt tokens of this request,
+	// and of the target's requests that have no first token yet.
 	Tokens int64   `json:"tokens,omitempty"`
 	Score  float64 `json:"score,omitempty"` // the highest wins
 }

@@ -31,8 +31,8 @@ type promptIndex struct {
 	matchByTarget []targetMatch
 }
 
-// targetMatch is how many leading tokens of a prompt a target holds. firstPrompt is copied from the hold in which the
-// match ends.
+// targetMatch is how many leading tokens of a prompt a target holds.
+// firstPrompt is copied from the hold in which the match ends.
 type targetMatch struct {
 	tokens      int
 	firstPrompt int64
@@ -53,8 +53,8 @@ type segment struct {
 	holds    []*segmentHold
 }
 
-// segmentHold records that a target has the tokens [segment.from, to). The target then has all of the segment's
-// ancestors too.
+// segmentHold records that a target has the tokens [segment.from, to).
+// The target then has all of the segment's ancestors too.
 type segmentHold struct {
 	segment      *segment
 	target       int32
@@ -245,8 +245,8 @@ func (p *promptIndex) dropRemovedWorker(c Change) {
 	}
 }
 
-// shortenHold truncates a hold at the given position. It removes a hold that becomes empty, and a segment that loses
-// its last hold.
+// shortenHold truncates a hold at the given position.
+// It removes a hold that becomes empty, and a segment that loses its last hold.
 func (p *promptIndex) shortenHold(list *lruList, h *segmentHold, end int) {
 	list.tokens -= h.to - end
 	h.to = end

@@ -78,12 +78,10 @@ func (r *registry[New]) add(p Policy[New]) {
 	slices.SortFunc(*r, func(a, b Policy[New]) int { return cmp.Compare(a.Mode, b.Mode) })
 }
 
-// listPolicies returns all policies but [Program].
 func (r registry[New]) listPolicies() []Policy[New] {
 	return slices.DeleteFunc(slices.Clone(r), func(p Policy[New]) bool { return p.Mode == Program })
 }
 
-// find returns the named policy, or nil.
 func (r registry[New]) find(mode string) *Policy[New] {
 	for i := range r {
 		if r[i].Mode == mode {

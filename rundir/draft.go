@@ -47,8 +47,8 @@ func Create(dir string, overwrite bool) (*Draft, error) {
 	return d, err
 }
 
-// Redo starts a draft that replaces an earlier attempt at the same run, even if the new attempt is interrupted or has
-// no request.
+// Redo starts a draft that replaces an earlier attempt at the same run,
+// even if the new attempt is interrupted or has no request.
 func Redo(dir string) (*Draft, error) { return newDraft(dir, true) }
 
 // Dir returns the folder of the run. If the run was not allowed to replace the result in the folder passed to [Create],
@@ -119,8 +119,8 @@ func (d *Draft) makeFolders() error {
 			continue
 		}
 
-		// If the name exists after all, either another process has just created the folder, or the name is a dangling
-		// link.
+		// If the name exists after all, either another process has just created the folder,
+		// or the name is a dangling link.
 		if !errors.Is(err, os.ErrExist) {
 			return err
 		}
@@ -286,8 +286,8 @@ func (d *Draft) publish() error {
 	return infoFile.rename()
 }
 
-// publishBeside publishes the run in a new folder made by [Beside]. If finished is set, the run then replaces the
-// earlier one.
+// publishBeside publishes the run in a new folder made by [Beside].
+// If finished is set, the run then replaces the earlier one.
 func (d *Draft) publishBeside(finished bool) error {
 	dir := d.dir
 	beside, err := Beside(dir)

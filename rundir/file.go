@@ -66,7 +66,6 @@ func (f *File) close() error {
 	return f.err
 }
 
-// rename moves the file to its final path.
 func (f *File) rename() error {
 	if err := os.Rename(f.tempPath, f.path); err != nil {
 		return err

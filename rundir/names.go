@@ -34,7 +34,6 @@ var fileNames = []string{InfoFile, SummaryFile, RequestsFile,
 	"per_request.parquet", "instances.parquet",
 	LiveFile, CallsFile, ToolsFile, TasksFile, ScrapesFile}
 
-// isRunFile reports whether name is the final or the temporary name of a run's file.
 func isRunFile(name string) bool {
 	return slices.Contains(fileNames, name) || isTemporary(name)
 }

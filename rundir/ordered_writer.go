@@ -40,8 +40,8 @@ func (o *orderedWriter[T]) nextSlot() *T {
 	return &c.items[len(c.items)-1]
 }
 
-// startFormatting formats the current chunk in a new goroutine. If too many chunks are pending, it first writes the
-// oldest.
+// startFormatting formats the current chunk in a new goroutine.
+// If too many chunks are pending, it first writes the oldest.
 func (o *orderedWriter[T]) startFormatting() {
 	if len(o.pendingChunks) == maxPendingChunks {
 		o.writeOldest()
@@ -73,7 +73,6 @@ func (o *orderedWriter[T]) writeOldest() {
 	o.freeChunks = append(o.freeChunks, c)
 }
 
-// flush writes all pending items.
 func (o *orderedWriter[T]) flush() {
 	if o.currentChunk != nil {
 		o.startFormatting()
@@ -84,7 +83,6 @@ func (o *orderedWriter[T]) flush() {
 	}
 }
 
-// emptyChunk reuses one of freeChunks if possible.
 func (o *orderedWriter[T]) emptyChunk() *chunk[T] {
 	if n := len(o.freeChunks); n > 0 {
 		c := o.freeChunks[n-1]

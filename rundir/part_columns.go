@@ -26,7 +26,6 @@ var storeColumns = []column{
 	{"prefetch_ms", func(r *Record) any { return &r.Tiers.PrefetchMs }},
 }
 
-// fillParts sets r.Split from the row's Parts.
 func (r *Record) fillParts() {
 	s := &r.Split
 	s.Present = true

@@ -129,7 +129,6 @@ func (rr *RequestReader) Next(record *Record) error {
 	return nil
 }
 
-// cellError returns the error for cell i of the current line.
 func (rr *RequestReader) cellError(i int, field, value, want string) error {
 	return &CellError{rr.fileName, rr.csv.LineOf(i), field, value, want}
 }

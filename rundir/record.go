@@ -23,7 +23,6 @@ type Record struct {
 	Split RequestParts
 }
 
-// column pairs a column name with an accessor for its field.
 type column struct {
 	name         string
 	fieldPointer func(*Record) any
@@ -92,8 +91,8 @@ func headerLine(columns []column) string {
 	return strings.Join(names, ",") + "\n"
 }
 
-// fillDerived computes the derived columns, and blanks those that are undefined without an instance or
-// admission.
+// fillDerived computes the derived columns, and blanks those that are undefined
+// without an instance or admission.
 func (r *Record) fillDerived() {
 	r.QueueMs, r.PrefillMs = r.Row.QueueMs(), r.Row.PrefillMs()
 	r.TTFTMs = r.Row.TTFTMs()
@@ -108,7 +107,6 @@ func (r *Record) fillDerived() {
 	}
 }
 
-// appendTo fills in the record's derived fields, and appends its line.
 func (r *Record) appendTo(c *csvBuilder, columns []column) {
 	r.fillDerived()
 	c.beginLine()

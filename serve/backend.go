@@ -128,8 +128,8 @@ func (b *Backend) step(nowMs float64, command func() error) error {
 	return nil
 }
 
-// runInLoop executes f in the goroutine of Run and waits for it. An error from f is not returned here, but stops the
-// backend.
+// runInLoop executes f in the goroutine of Run and waits for it.
+// An error from f is not returned here, but stops the backend.
 func (b *Backend) runInLoop(f func() error) error {
 	done := make(chan struct{})
 	command := func() error {

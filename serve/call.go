@@ -158,7 +158,6 @@ const (
 	priorityHeader = "X-Vllm-Priority"
 )
 
-// classHeader names the traffic class of a request.
 const classHeader = "X-Request-Class"
 
 // initCall validates the envelope and sets the id, session, priority, class and creation time of c. A non-nil params

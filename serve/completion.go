@@ -55,7 +55,6 @@ func (p *promptList) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// promptInput is text or token ids.
 type promptInput struct {
 	text *string
 	ids  tokenIDs

@@ -7,6 +7,6 @@
 // Requests to the Chat Completions, Responses and Messages APIs are converted to the same chat messages as in vLLM, so
 // a prompt has the same tokens in all three.
 //
-// A token's log probability follows from its frequency in [Tokenizer.Words]. It is -9999 for a forced token that is not
-// in that list.
+// A token's log probability follows from its frequency in [Tokenizer.Words].
+// It is -9999 for a forced token that is not in that list.
 package serve

@@ -87,8 +87,8 @@ func (ids *tokenIDs) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// typeError returns the error for raw JSON that cannot be decoded into the type of target. [parseBody] adds the field
-// name.
+// typeError returns the error for raw JSON that cannot be decoded into the type of target.
+// [parseBody] adds the field name.
 func typeError(raw []byte, target any) error {
 	return &json.UnmarshalTypeError{
 		Value: "value " + string(raw[:min(len(raw), 20)]),

@@ -181,7 +181,6 @@ func (b *blockRegistry) markCached(id cachedBlockID, hash uint64) *registeredBlo
 	return block
 }
 
-// markEvicted undoes markCached.
 func (b *blockRegistry) markEvicted(id cachedBlockID, hash uint64) {
 	if b.isCached[id] {
 		delete(b.isCached, id)

@@ -127,7 +127,6 @@ func (w *logprobWriter) tokenName(id uint32) (string, []byte) {
 	return validUTF8(piece), piece
 }
 
-// chatLogprobs is the logprobs field of a chat choice.
 type chatLogprobs struct {
 	Content []chatLogprob `json:"content"`
 }
@@ -168,7 +167,6 @@ func (w *logprobWriter) chatEntry(id uint32) namedLogprob {
 	return n
 }
 
-// completionLogprobs is the logprobs field of a completion choice.
 type completionLogprobs struct {
 	Offsets []int                `json:"text_offset"` // in characters
 	Chosen  []float64            `json:"token_logprobs"`

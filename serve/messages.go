@@ -125,7 +125,6 @@ type messageEvent struct {
 
 func (e messageEvent) eventName() string { return e.Type }
 
-// anthropicErrors is the [errorFormat] of Anthropic's API.
 type anthropicErrors struct{}
 
 // messageError is an error response, or the final event of a failed stream. A real vLLM server differs: it gives less

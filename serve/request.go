@@ -17,7 +17,6 @@ import (
 // stores the fields that the choices share in c.
 type requestParser func(c *call, r *http.Request, body []byte) ([]*call, responseFormat, *apiError)
 
-// generationHandler returns the handler of an endpoint that generates tokens.
 func (s *Server) generationHandler(errFormat errorFormat, parse requestParser) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := &call{}
@@ -78,7 +77,6 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, *apiError) {
 	return text, nil
 }
 
-// parseBody decodes a JSON body, and converts decoding errors to API errors.
 func parseBody(body []byte, into any) *apiError {
 	var apiErr *apiError
 	var typeErr *json.UnmarshalTypeError

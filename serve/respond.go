@@ -6,7 +6,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// errorFormat formats the errors of one API.
 type errorFormat interface {
 	// errorBody returns the body of an error response.
 	errorBody(apiErr *apiError) any

@@ -1,6 +1,5 @@
 package serve
 
-// truncationParams holds the request fields that truncate a prompt.
 type truncationParams struct {
 	Truncate *lenientInt `json:"truncate_prompt_tokens"` // tokens to keep; -1 means as many as fit the context
 	Side     string      `json:"truncation_side"`        // side to drop; "" means left

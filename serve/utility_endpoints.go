@@ -36,7 +36,6 @@ func (s *Server) handleVersion(w http.ResponseWriter, _ *http.Request) {
 	sendJSON(w, page)
 }
 
-// handleHealth responds with 503 if the backend has stopped.
 func (s *Server) handleHealth(w http.ResponseWriter, _ *http.Request) {
 	if err := s.backend.runInLoop(func() error { return nil }); err != nil {
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -66,7 +65,6 @@ func (s *Server) handleOpenAPI(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
-// postRouteSchema describes a POST route with the given request type.
 func postRouteSchema(request any) map[string]any {
 	properties := map[string]any{}
 	addJSONFields(reflect.TypeOf(request), properties)
@@ -88,7 +86,6 @@ func addJSONFields(request reflect.Type, properties map[string]any) {
 	}
 }
 
-// tokenizeRequest is the body of /tokenize.
 type tokenizeRequest struct {
 	conversation
 	Model   string      `json:"model"`
@@ -132,7 +129,6 @@ func (s *Server) tokenize(body []byte) (any, *apiError) {
 	}, apiErr
 }
 
-// detokenizeRequest is the body of /detokenize.
 type detokenizeRequest struct {
 	Tokens tokenIDs `json:"tokens"`
 }

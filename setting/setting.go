@@ -15,8 +15,8 @@ type Error struct {
 	Want  string // describes the valid values; "" if Cause explains the error, as for one inside a file
 	Cause error  // the underlying error, or nil
 
-	// Wording, if not nil, replaces the default message. It is for errors other than an invalid value, and for errors
-	// with a remedy.
+	// Wording, if not nil, replaces the default message.
+	// It is for errors other than an invalid value, and for errors with a remedy.
 	Wording *usererr.Error
 }
 

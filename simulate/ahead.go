@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// A batch of calls that are placed ahead of time has about callsAhead calls per instance, up to maxCallsAhead in
-	// total.
+	// A batch of calls that are placed ahead of time has about callsAhead calls per instance,
+	// up to maxCallsAhead in total.
 	callsAhead    = 128
 	maxCallsAhead = 8192
 	// passesAhead is the target number of passes between two flushes of results.
@@ -316,15 +316,14 @@ func (s *sampleBuffer) get(i int, in *cluster.Instance, n int) (metrics.Sample, 
 	return s.byInstance[i][n], nil
 }
 
-// drop discards the first n buffered samples of each instance.
 func (s *sampleBuffer) drop(n int) {
 	for i, samples := range s.byInstance {
 		s.byInstance[i] = append(samples[:0], samples[n:]...)
 	}
 }
 
-// restart makes all instances continue at the index nextSample, after the fleet may have changed. The buffers must be
-// empty.
+// restart makes all instances continue at the index nextSample, after the fleet may have changed.
+// The buffers must be empty.
 func (s *sampleBuffer) restart(numInstances, nextSample int) {
 	if numInstances != len(s.byInstance) {
 		*s = *newSampleBuffer(numInstances, s.intervalMs)

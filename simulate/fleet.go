@@ -22,8 +22,8 @@ func (l *Loop) runFleetTimers(t float64) error {
 	return l.fleet.Act(t)
 }
 
-// nextWithFleet returns the time of the next event, including the fleet's. eventMs is the next event of the driver and
-// the service.
+// nextWithFleet returns the time of the next event, including the fleet's.
+// eventMs is the next event of the driver and the service.
 //
 // If the current instant is over, the fleet first removes the instances that have drained, or runs a scaling tick that
 // is due by untilMs. Either may change the service's next event. In that case nextWithFleet returns again = true, and
@@ -52,8 +52,8 @@ func (l *Loop) nextWithFleet(eventMs, untilMs float64) (next float64, again bool
 	}
 }
 
-// runScalingTick takes the samples up to t and runs the scaling policies. A tick that changes nothing does not move the
-// clock.
+// runScalingTick takes the samples up to t and runs the scaling policies.
+// A tick that changes nothing does not move the clock.
 func (l *Loop) runScalingTick(t float64) error {
 	if err := l.takeSamples(t); err != nil {
 		return err
@@ -77,7 +77,6 @@ func (l *Loop) endReason() (workload.Reason, error) {
 	return "", l.checkDrained()
 }
 
-// emitSample passes a sample on, unless its instance is gone.
 func (l *Loop) emitSample(in *cluster.Instance, s metrics.Sample) error {
 	if in.State() == fleet.Gone {
 		return nil
@@ -145,8 +144,8 @@ func (a *aheadRunner) advanceIfNeeded(t float64) error {
 	return nil
 }
 
-// runFleetRounds runs the fleet's timers and places the calls of the instant t, until the fleet has nothing more to do
-// at t.
+// runFleetRounds runs the fleet's timers and places the calls of the instant t,
+// until the fleet has nothing more to do at t.
 func (l *Loop) runFleetRounds(t float64) error {
 	for {
 		if err := l.fleet.Act(t); err != nil {

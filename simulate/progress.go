@@ -8,8 +8,8 @@ import (
 )
 
 // progressTracker tracks calls whose partial output another node of their task waits for, such as a tool that starts
-// while the model still writes. From the first such call on, the loop stops after every pass, to count the tokens on
-// time.
+// while the model still writes. From the first such call on, the loop stops after every pass,
+// to count the tokens on time.
 type progressTracker struct {
 	calls            []trackedCall
 	openRuns         map[int32]cluster.Run // by row: tokens that are not in the row yet; nil until the first such call

@@ -53,7 +53,6 @@ type Stepper struct {
 	fleetVersion int                   // the fleet's version for which the indexes of instances are valid
 }
 
-// openOffer is an offer that has not ended.
 type openOffer struct {
 	row            int32
 	reportedTokens int

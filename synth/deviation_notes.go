@@ -97,7 +97,6 @@ func (t *clipTracker) note() string {
 		t.key, actual, configured, human.Percent(t.numClipped/t.clippedSamples.n), bounds)
 }
 
-// trackClipping wraps each distribution in a [clipTracker], and returns the trackers.
 func (d *distributions) trackClipping(s *Spec) []*clipTracker {
 	input := newClipTracker("input", d.input, s.Input, 1)
 	output := newClipTracker("output", d.output, s.Output, 1)

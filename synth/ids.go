@@ -18,7 +18,6 @@ const (
 // systemID returns the id of a block of the prefix that all tasks share.
 func systemID(block int32) uint64 { return systemIDBase | uint64(block) }
 
-// groupID returns the id of a block of a group's prefix.
 func groupID(group uint64, block int32) uint64 { return groupIDBase | group<<32 | uint64(block) }
 
 // numBlocks returns the number of blocks needed for n tokens.

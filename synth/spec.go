@@ -62,7 +62,6 @@ func (s Spec) withDefaults() Spec {
 // imageTokens returns the tokens of the images that a turn adds.
 func (s *Spec) imageTokens() int32 { return int32(s.Images * s.TokensPerImage) }
 
-// orFixed returns d, or a fixed distribution of v if d is nil.
 func orFixed(d *arrival.DistributionSettings, v float64) *arrival.DistributionSettings {
 	if d != nil {
 		return d
@@ -76,7 +75,6 @@ func (s Spec) Validate() error {
 	return err
 }
 
-// distributions holds the arrival process and the distributions that a spec selects.
 type distributions struct {
 	arrival                                arrival.Process
 	input, turnInput, output, turns, think arrival.Distribution
@@ -122,7 +120,6 @@ func (s Spec) buildDistributions() (distributions, error) {
 	return dists, problems.Err()
 }
 
-// checkPrefixes validates the shared prefix settings.
 func (s Spec) checkPrefixes(problems *setting.Problems) {
 	problems.Check(
 		s.SystemPrefixTokens >= 0 && s.SystemPrefixTokens <= math.MaxInt32 &&

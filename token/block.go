@@ -97,7 +97,6 @@ const (
 	explicitRun                // token ids
 )
 
-// block collects the runs of one block.
 type block struct {
 	runs      []tokenRun
 	numTokens int

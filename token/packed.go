@@ -53,8 +53,8 @@ func (p Packed) pairIndex(block int) int {
 // At returns the hash of a block.
 func (p Packed) At(block int) uint64 { return p[p.pairIndex(block)+1] }
 
-// Runs returns the part of p that describes blocks [from, to), which must not be empty. The blocks keep their indexes
-// in the result.
+// Runs returns the part of p that describes blocks [from, to), which must not be empty.
+// The blocks keep their indexes in the result.
 func (p Packed) Runs(from, to int) Packed {
 	return p[p.pairIndex(from) : p.pairIndex(to-1)+2]
 }

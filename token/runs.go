@@ -3,8 +3,8 @@ package token
 import "math"
 
 // Runs is a view of a sequence that can be compared and hashed from any token position. Comparing costs one step per
-// trace block or stream, not per token. Past its end, the sequence continues indefinitely with tokens unique to its
-// owner.
+// trace block or stream, not per token. Past its end,
+// the sequence continues indefinitely with tokens unique to its owner.
 type Runs struct {
 	seq         *Seq
 	ownerStream Leaf

@@ -81,7 +81,6 @@ func inheritedPrefixLen(a, b *Seq) int {
 		return min(a.Len(), end)
 	}
 
-	// Climb until a and b have the same parent.
 	for a.parent != b.parent {
 		if a.jump != b.jump {
 			a, b = a.jump, b.jump

@@ -96,8 +96,8 @@ type metaspace struct {
 	prependScheme string // when it prepends a mark: always, first or never
 }
 
-// readMetaspace configures m.metaspace, and returns the regular expression for a word, or "" if the pre-tokenizer does
-// not split.
+// readMetaspace configures m.metaspace, and returns the regular expression for a word,
+// or "" if the pre-tokenizer does not split.
 func (m *Model) readMetaspace(p part) (pattern string) {
 	m.metaspace = metaspace{true, cmp.Or(p.PrependScheme, "always")}
 	if p.AddPrefixSpace != nil && !*p.AddPrefixSpace { // older files

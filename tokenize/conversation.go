@@ -41,7 +41,6 @@ type toolDefinition struct {
 	} `json:"function"`
 }
 
-// contentPart is a piece of a message's content.
 type contentPart struct {
 	Type string `json:"type"`
 	Text string `json:"text"`

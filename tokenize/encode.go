@@ -95,7 +95,6 @@ func (e *encoder) encodePlain(text string, splits []splitRule) error {
 	return errors.Join(err, firstErr)
 }
 
-// encodeWord encodes one pre-tokenized word.
 func (e *encoder) encodeWord(text string) error {
 	if id, ok := e.idByWholeWord[text]; ok {
 		e.ids = append(e.ids, id)
@@ -114,7 +113,6 @@ func (e *encoder) encodeWord(text string) error {
 	return nil
 }
 
-// applyBPE appends the tokens that BPE makes of a text.
 func (e *encoder) applyBPE(text string) {
 	if e.idByCharacter != nil {
 		e.addCharacters(text)

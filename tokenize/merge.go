@@ -2,7 +2,6 @@ package tokenize
 
 import "github.com/reprise-sim/reprise/internal/base/minheap"
 
-// tokenPair is two adjacent tokens.
 type tokenPair [2]uint32
 
 // mergeResult holds the rank of a merge and the id of the merged token. Earlier merges have lower ranks.
@@ -23,7 +22,6 @@ type symbol struct {
 	isRemoved  bool
 }
 
-// add appends a token.
 func (w *wordMerger) add(id uint32) {
 	i := len(w.symbols)
 	w.symbols = append(w.symbols, symbol{id: id, prev: i - 1, next: -1})

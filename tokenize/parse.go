@@ -15,7 +15,6 @@ import (
 // maxIDs bounds the vocabulary size. Current models stay below 300,000.
 const maxIDs = 1 << 24
 
-// parseTokenizer reads a tokenizer.json.
 func parseTokenizer(text []byte) (*Model, error) {
 	var f tokenizerFile
 	if err := jsonfield.UnmarshalText(text, &f); err != nil {
@@ -36,7 +35,6 @@ func parseTokenizer(text []byte) (*Model, error) {
 	)
 }
 
-// readVocabulary loads the vocabulary and the merges.
 func (m *Model) readVocabulary(f *tokenizerFile) error {
 	bpe := &f.Model
 	isUntyped := bpe.Type == "" && len(bpe.Merges) > 0 // GPT-2's file does not name its type

@@ -1,7 +1,7 @@
 package trace
 
-// Assumption is a guess with which a reader filled a gap in a request log. A value that the user has set does not count
-// as one.
+// Assumption is a guess with which a reader filled a gap in a request log.
+// A value that the user has set does not count as one.
 type Assumption struct {
 	Name string // such as "whole_minutes"
 	Note string // the entry of [Report].Notes that states it, or ""

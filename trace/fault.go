@@ -108,7 +108,6 @@ var ErrNoRequests = errors.New("no requests")
 // The line is not counted.
 var ErrNoRow = errors.New("not a row")
 
-// leaveOutError is the error that [LeaveOut] returns.
 type leaveOutError struct{ reason string }
 
 func (e *leaveOutError) Error() string { return "left out: " + e.reason }

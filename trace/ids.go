@@ -46,7 +46,6 @@ func (s *idSet) addUnique(l *Label, places []rowPosition, t *Task) error {
 	return nil
 }
 
-// placeOf returns the location of a node's row.
 func placeOf(n *Node, places []rowPosition) Place {
 	// A node knows only its line, so its file must be looked up if the task spans several files.
 	first, last := places[0].File, places[len(places)-1].File

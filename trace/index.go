@@ -8,19 +8,16 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// taskIndex locates the rows of each task.
 type taskIndex struct {
 	rows  []rowRef  // grouped by task, each task in file order
 	tasks []taskRef // in release order
 }
 
-// rowRef locates one row.
 type rowRef struct {
 	offset     int64
 	line, file int32
 }
 
-// taskRef locates the rows of one task in the index.
 type taskRef struct {
 	releaseMs         float64
 	firstRow, numRows int32
@@ -57,7 +54,6 @@ func (t *rowTrace[R]) buildIndex() (*taskIndex, error) {
 	return builder.build(), nil
 }
 
-// indexBuilder collects rows by task.
 type indexBuilder struct {
 	taskByIDHash map[uint64]int32
 	rows         []rowRef

@@ -350,7 +350,6 @@ func (r *Report) NoteOnRows(n int, note string) {
 // MaxClasses limits the classes of a run.
 const MaxClasses = 100
 
-// countClasses adds the calls of a task to Classes.
 func (r *Report) countClasses(t *Task) {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]

@@ -150,7 +150,6 @@ func readOrigin(s *jsonrow.Scanner) (o Origin) {
 	return o
 }
 
-// readEnum parses a string that must be one of known.
 func readEnum(s *jsonrow.Scanner, known ...string) string {
 	want := usererr.Or(known)
 	text := s.Text(want)

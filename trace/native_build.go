@@ -112,8 +112,8 @@ func (r *nativeReader) findRow(rows []nativeRow, row *nativeRow, field, id strin
 	return i, nil
 }
 
-// placeNode puts a row's node after all nodes that it waits for or extends. Otherwise nodes keep their
-// file order.
+// placeNode puts a row's node after all nodes that it waits for or extends.
+// Otherwise nodes keep their file order.
 func (r *nativeReader) placeNode(rows []nativeRow, rowIndex int32) error {
 	row := &rows[rowIndex]
 	switch r.nodeOfRow[rowIndex] {

@@ -144,7 +144,6 @@ func (w *Writer) WriteFilled(t *Task, fill func(i int, n *Node) error) error {
 	return nil
 }
 
-// refersOnlyBackward reports whether node i refers only to nodes before it.
 func refersOnlyBackward(n *Node, i int32) bool {
 	for _, e := range n.After {
 		if e.From < 0 || e.From >= i {

@@ -35,8 +35,8 @@ func (w *Writer) writeNewTokens(t *Task, n *Node, numNew int) {
 		w.line.Refuse("the input cannot be written, because %w", err)
 	}
 
-	// A row can hold either token ids, or a run of block ids followed by a run of private tokens. Either run may be
-	// absent.
+	// A row can hold either token ids, or a run of block ids followed by a run of private tokens.
+	// Either run may be absent.
 	blocks, numPrivate := token.Leaf{}, 0
 	switch numPieces := len(pieces); {
 	case numPieces > 0 && isPrivate(n, pieces[numPieces-1]):

@@ -7,21 +7,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 )
 
-// Note is a reader's remark to the user, with the attributes that say how important it is. [Report].Notes holds only
-// the texts.
+// Note is a reader's remark to the user, with the attributes that say how important it is.
+// [Report].Notes holds only the texts.
 type Note struct {
 	Text string
 	Code string // names a note that programs act on, or is ""
-	// Minor means that the note affects no result, and OnArrivals that it matters only if tasks start at their recorded
-	// times.
+	// Minor means that the note affects no result, and OnArrivals that it matters only if tasks
+	// start at their recorded times.
 	Minor, OnArrivals bool
 	Rows              *int // number of rows or calls affected; nil if not counted
 	// Advice is the part of Text that names a flag to set, with the flag's key.
 	Advice advice.Advice
 }
 
-// AddNote adds a note. If the report already has the same text, the note is not repeated, and the row counts are
-// summed.
+// AddNote adds a note. If the report already has the same text, the note is not repeated,
+// and the row counts are summed.
 func (r *Report) AddNote(n Note) {
 	if n.Rows != nil {
 		r.NoteOnRows(*n.Rows, n.Text)

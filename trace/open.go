@@ -62,8 +62,8 @@ func OpenRows[R any](inputs []*Input, format RowFormat[R]) (Trace, error) {
 	return t, t.fillHeaderAndReport(pass, counter)
 }
 
-// readFileHeader decides how a file is split into rows, and passes the first row to the format, which may take it as a
-// header.
+// readFileHeader decides how a file is split into rows, and passes the first row to the format,
+// which may take it as a header.
 func (t *rowTrace[R]) readFileHeader(in *Input) error {
 	if err := t.chooseCut(in); err != nil {
 		return err
@@ -132,7 +132,6 @@ func (t *rowTrace[R]) digest() string {
 
 func digestText(sum hash.Hash) string { return "sha256:" + hex.EncodeToString(sum.Sum(nil)) }
 
-// inputNames lists the inputs for messages.
 func (t *rowTrace[R]) inputNames() string {
 	names := make([]string, len(t.inputs))
 	for i, in := range t.inputs {
@@ -144,7 +143,6 @@ func (t *rowTrace[R]) inputNames() string {
 func (t *rowTrace[R]) Header() Header  { return t.Report().completeHeader(t.header) }
 func (t *rowTrace[R]) Report() *Report { return &t.report }
 
-// taskCounter counts the tasks that a reader builds.
 type taskCounter[R any] struct {
 	reader     RowReader[R]
 	report     Report
@@ -227,7 +225,6 @@ func (c *taskCounter[R]) countTask(t *Task) {
 	if math.IsNaN(t.ReleaseMs) {
 		report.Untimed++
 	} else {
-		// The first timed task starts the range.
 		if report.Tasks-report.Untimed == 1 {
 			report.FirstMs, report.LastMs = t.ReleaseMs, t.ReleaseMs
 		}

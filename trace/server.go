@@ -45,7 +45,6 @@ func readDrafts(s *jsonrow.Scanner) (d *Drafts) {
 	return d
 }
 
-// toJSON returns d as JSON, or nil if d is nil.
 func (d *Drafts) toJSON() json.RawMessage {
 	if d == nil {
 		return nil
@@ -62,7 +61,6 @@ func readServer(s *jsonrow.Scanner) (server *Server) {
 	return server
 }
 
-// toJSON returns s as JSON, or nil if s is nil.
 func (s *Server) toJSON() json.RawMessage {
 	if s == nil {
 		return nil

@@ -114,7 +114,6 @@ func (s *Slab) Seq(q *token.Seq) *token.Seq {
 	return clone
 }
 
-// arena allocates elements from a chunk.
 type arena[T any] struct {
 	chunk []T
 	used  int

@@ -69,7 +69,6 @@ func (s *sequentialStream[R]) next(t *Task) error {
 func (s *sequentialStream[R]) bytesRead() int { return s.walker.numBytes }
 func (s *sequentialStream[R]) close() error   { return s.walker.close() }
 
-// indexedStream reads tasks in index order.
 type indexedStream[R any] struct {
 	trace    *rowTrace[R]
 	reader   RowReader[R]

@@ -16,7 +16,6 @@ type rowGroup[R any] struct {
 	places []rowPosition
 }
 
-// rowPosition is a row's location and byte offset.
 type rowPosition struct {
 	Place
 	offset int64
@@ -82,8 +81,8 @@ func (w *fileWalker[R]) nextGroup() (*rowGroup[R], error) {
 	}
 	w.hasLookahead = false
 
-	// Read on until a row of another task appears, which is kept for the next group. A row without a task id is a group
-	// by itself.
+	// Read on until a row of another task appears, which is kept for the next group.
+	// A row without a task id is a group by itself.
 	group, numRows := &w.group, 1
 	for group.label = w.lastLabel; group.label.Task != ""; numRows++ {
 		err := w.parseNextRow()

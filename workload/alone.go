@@ -73,7 +73,6 @@ func (r *makespanRecorder) recordSkip(sinceMs float64, gap idleGap) {
 	}
 }
 
-// recordEnd records the makespan of a task that is over, unless it failed.
 func (r *makespanRecorder) recordEnd(run *taskRun) {
 	if r != nil && !run.hasFailed {
 		r.makespans[strings.Clone(run.task.ID)] = run.endMs - r.startMs + r.skippedMs

@@ -66,7 +66,6 @@ func (d *Driver) Stop(why Reason) {
 	d.numWaiting = 0
 }
 
-// enforceLimit stops the driver at the request limit.
 func (d *Driver) enforceLimit() {
 	if d.counts.Offered >= d.maxCalls {
 		d.Stop(Limit)

@@ -126,8 +126,8 @@ func (m *loadMeter) describeWindow(load *metrics.Load, measured *metrics.Measure
 // roundedSeconds converts a difference of times to seconds, rounded to 1 µs so that no floating-point error shows.
 func roundedSeconds(ms float64) float64 { return math.Round(max(0, ms)*1000) / 1e6 }
 
-// checkClosedLoop sets the level of a closed loop, and returns the findings that say why the load was not reached, if
-// any.
+// checkClosedLoop sets the level of a closed loop,
+// and returns the findings that say why the load was not reached, if any.
 func (m *loadMeter) checkClosedLoop(load *metrics.Load, summary *metrics.Summary) (findings metrics.Findings) {
 	slots := *load.Concurrency
 	used := m.closedLoopSlots().numUsed

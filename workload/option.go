@@ -38,8 +38,8 @@ func LateFeedback() Option {
 }
 
 // RecordedWorkers runs a recording's tasks in a closed loop, as a live replay does, if the recorder had to guess the
-// tasks and they seem to come from a fixed number of workers. It has no effect unless the tasks are to arrive as
-// recorded.
+// tasks and they seem to come from a fixed number of workers.
+// It has no effect unless the tasks are to arrive as recorded.
 func RecordedWorkers() Option { return func(d *Driver) { d.keepsWorkers = true } }
 
 // RampSlots opens the slots of mode concurrency at equal intervals over the first overMs of the run.

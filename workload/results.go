@@ -67,14 +67,12 @@ func (d *Driver) reportSend(q queuedCall) {
 	}
 }
 
-// reportEnd closes the result of a task run, if it has one.
 func (d *Driver) reportEnd(run *taskRun) {
 	if run.result != nil {
 		d.taskResults.End(run.result, run.endMs)
 	}
 }
 
-// reportTool reports when a node ran, if it is a tool.
 func (r *taskRun) reportTool(node int, startMs, ms float64) {
 	if r.result != nil && r.task.Nodes[node].Kind == trace.Tool {
 		r.result.Tools = append(r.result.Tools, metrics.Span{StartMs: startMs, Ms: ms})

@@ -76,8 +76,8 @@ func loadForCopies(t trace.Trace, factor float64, l Limits) (*transform.Pool, er
 	return pool, checkScale(pool, t.Report(), factor, l)
 }
 
-// scaleSettingError turns a [transform.FactorError] into an error of arrival.scale. Other errors are returned
-// unchanged.
+// scaleSettingError turns a [transform.FactorError] into an error of arrival.scale.
+// Other errors are returned unchanged.
 func scaleSettingError(err error) error {
 	if factorErr, ok := errors.AsType[*transform.FactorError](err); ok {
 		return &setting.Error{Field: "arrival.scale", Value: factorErr.Factor, Want: factorErr.Want}

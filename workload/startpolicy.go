@@ -8,16 +8,16 @@ import (
 )
 
 // startPolicy decides when the next task starts. Tasks start in trace order. A [timetable] is an open loop, a
-// [slotPool] is a closed loop, and [cappedArrivals] combines them. A [recordedLoop] replays the closed loop of a
-// recording.
+// [slotPool] is a closed loop, and [cappedArrivals] combines them.
+// A [recordedLoop] replays the closed loop of a recording.
 type startPolicy interface {
 	// setNext tells the policy which task comes next. It fails if the policy cannot use that task's arrival time.
 	setNext(t *trace.Task) error
 	// nextStartMs returns when the next task may start. The result is at most nowMs if it may start
 	// now, and +Inf if another task must end first.
 	nextStartMs(nowMs float64) float64
-	// earliestStartMs returns a lower bound on the next task's start, assuming that tasks with an unknown end finish
-	// now.
+	// earliestStartMs returns a lower bound on the next task's start,
+	// assuming that tasks with an unknown end finish now.
 	earliestStartMs(nowMs float64) float64
 	// predictStartMs returns the start of t, which is offset positions after the next task. It returns
 	// +Inf if a running task must end first.
@@ -126,7 +126,6 @@ func (s *slotPool) takesUnused() bool {
 	return s.numUnused > 0 && (len(s.freeMs) == 0 || s.nextUnusedMs() <= s.freeMs[0].atMs)
 }
 
-// nextUnusedMs returns when the next unused slot opens.
 func (s *slotPool) nextUnusedMs() float64 {
 	return s.firstOpenMs + float64(float64(s.numUsed)*s.rampIntervalMs)
 }

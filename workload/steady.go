@@ -152,8 +152,8 @@ func (s *Settings) fillSchedule(timelines *cappedTimelines, window *metrics.Wind
 
 // defaultWarmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause,
 // so that every user has sent a call by its end. If the cap is above its default, the warm-up is the longer of that
-// default and the trace's longest capped pause. If the run's duration is set, the warm-up shrinks to leave room for the
-// window.
+// default and the trace's longest capped pause. If the run's duration is set,
+// the warm-up shrinks to leave room for the window.
 func (s *Settings) defaultWarmUpS(timelines *cappedTimelines, windowS *float64) float64 {
 	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(timelines.maxPauseMs/1000)))
 	switch durationS := s.Profile.DurationS; {

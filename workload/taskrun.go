@@ -126,7 +126,6 @@ func isSingleCall(t *trace.Task) bool {
 	return n.Kind == trace.LLM && len(n.After) == 0 && n.NotBeforeMs == 0
 }
 
-// newTaskRun returns the initial state of a task that starts at startMs.
 func newTaskRun(
 	t *trace.Task, position int64, startMs, speedup float64, queue *callHeap, runsTool func(*trace.Node) bool,
 ) *taskRun {
@@ -148,8 +147,8 @@ func newTaskRun(
 	return run
 }
 
-// runsInLoop reports whether the driver hands a node to its event loop. Any other node simply ends after its known
-// duration.
+// runsInLoop reports whether the driver hands a node to its event loop.
+// Any other node simply ends after its known duration.
 func (r *taskRun) runsInLoop(n *trace.Node) bool {
 	return n.Kind == trace.LLM || (r.runsTool != nil && r.runsTool(n))
 }
@@ -230,8 +229,8 @@ func (r *taskRun) enqueueCall(call queuedCall) {
 	}
 }
 
-// fireEdges fires the outgoing edges of node i that its progress at atMs satisfies, and schedules the nodes that become
-// ready.
+// fireEdges fires the outgoing edges of node i that its progress at atMs satisfies,
+// and schedules the nodes that become ready.
 func (r *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
 	for k := r.nodes[i].firstOutEdge; k != none; k = r.edges[k].next {
 		e := &r.edges[k]

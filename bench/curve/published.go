@@ -141,8 +141,8 @@ func (s loadSweep) score(dir string) (*sweepScore, error) {
 		fitFlag = fmt.Sprint("--set=latency.speedup=", 1/factor)
 	}
 
-	// The sweep's loads all run with the server settings of the heaviest load. A load with other lengths runs with its
-	// own settings.
+	// The sweep's loads all run with the server settings of the heaviest load.
+	// A load with other lengths runs with its own settings.
 	var measured, predicted [][2]float64
 	for i, load := range slices.Concat(s.loads, s.otherLengths) {
 		server := heavy
@@ -206,8 +206,8 @@ func (l *publishedLoad) writeSummary(dir, name string) string {
 	return name
 }
 
-// simulate returns the TPOT and TTFT of a load. For a load with a finite rate, they are means over several arrival
-// seeds.
+// simulate returns the TPOT and TTFT of a load. For a load with a finite rate,
+// they are means over several arrival seeds.
 func (l *publishedLoad) simulate(dir string, flags []string) (ms [2]float64, err error) {
 	random := rand.New(rand.NewPCG(1, 1))
 	length := func(mean float64) float64 {

@@ -41,7 +41,6 @@ var replacements = map[string][]string{
 // unitFactors are the numbers that convert between units. Each is replaced by its tenfold.
 var unitFactors = []float64{1e-9, 1e-6, 1e-3, 60, 100, 1e3, 1024, 3600, 1e6, 1e9, 1e12}
 
-// mutantsBelow lists the mutants of the packages in and below a folder.
 func mutantsBelow(folder string) ([]mutant, error) {
 	var mutants []mutant
 	err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {

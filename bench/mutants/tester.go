@@ -35,7 +35,6 @@ type baselineRun struct {
 	uncoveredByFile map[string][]coverageBlock // the code that no test runs
 }
 
-// coverageBlock is a range of lines and columns in a coverage profile.
 type coverageBlock struct{ line, column, endLine, endColumn int }
 
 func (b *baselineRun) reaches(pos token.Position) bool {
@@ -130,7 +129,6 @@ func (t *mutantTester) baseline(folder string) (*baselineRun, error) {
 	return base, err
 }
 
-// uncoveredBlocks reads the blocks with a count of 0 from a coverage profile.
 func uncoveredBlocks(profile string) (map[string][]coverageBlock, error) {
 	text, err := os.ReadFile(profile)
 	uncovered := map[string][]coverageBlock{}

@@ -104,8 +104,8 @@ func checkCorpus() (ok bool) {
 }
 
 // printMerits prints a row for each shortcut, and returns true if each improves an answer or saves minSavedFraction of
-// some question's calls. With -only it always returns true, since a part of the corpus cannot show that a shortcut is
-// useless.
+// some question's calls. With -only it always returns true,
+// since a part of the corpus cannot show that a shortcut is useless.
 func printMerits(merits []shortcutMerit) (earned bool) {
 	earned = true
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)

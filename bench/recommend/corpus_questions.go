@@ -76,8 +76,8 @@ func readCorpus() (list []corpusQuestion) {
 	return list
 }
 
-// writeLog generates the question's log into a folder, and returns its path. Arrivals are Poisson, and lengths
-// lognormal.
+// writeLog generates the question's log into a folder, and returns its path.
+// Arrivals are Poisson, and lengths lognormal.
 func (q *corpusQuestion) writeLog(dir string) string {
 	const turns, sigma = 4, 0.5
 	type row struct{ ms, session, prompt, cached, answer int }

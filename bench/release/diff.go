@@ -94,8 +94,8 @@ func (o outputIndex) hasNumbers() bool {
 	return false
 }
 
-// labelOf returns the label by which a list entry is matched between the builds, or "" if it is matched by position
-// alone.
+// labelOf returns the label by which a list entry is matched between the builds,
+// or "" if it is matched by position alone.
 func labelOf(entry any) string {
 	object, _ := entry.(map[string]any)
 	for _, key := range labelKeys {

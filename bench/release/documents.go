@@ -31,8 +31,8 @@ func fileTimes(dir string) map[string]time.Time {
 	return times
 }
 
-// collectDocuments returns a command's standard output and the files that it wrote, as JSON. A file of another format
-// is null.
+// collectDocuments returns a command's standard output and the files that it wrote, as JSON.
+// A file of another format is null.
 func collectDocuments(dir string, oldTimes map[string]time.Time, stdout []byte) map[string]json.RawMessage {
 	docs := map[string]json.RawMessage{}
 	if doc := jsonOf(stdout); doc != nil {
@@ -53,8 +53,8 @@ func collectDocuments(dir string, oldTimes map[string]time.Time, stdout []byte) 
 	return docs
 }
 
-// jsonOf returns a JSON object or array as it is, and the first lines of JSON Lines as an array. For any other text it
-// returns nil.
+// jsonOf returns a JSON object or array as it is, and the first lines of JSON Lines as an array.
+// For any other text it returns nil.
 func jsonOf(data []byte) json.RawMessage {
 	var values []json.RawMessage
 	for decoder := json.NewDecoder(bytes.NewReader(data)); len(values) < maxJSONLines; {

@@ -44,8 +44,8 @@ var readers = []struct {
 // unsafeArgument matches a flag that runs a program, and a path that may lead out of the scratch folder.
 var unsafeArgument = regexp.MustCompile(`^--(policy|tool-command)(=|$)|(^|[=:,{] ?)[/~]|(^|[=/ ])\.\.(/|$)`)
 
-// playInputs compares the builds on the Markdown pages and the data files of a folder. Their sessions have no PATH, and
-// so no shell.
+// playInputs compares the builds on the Markdown pages and the data files of a folder.
+// Their sessions have no PATH, and so no shell.
 func (r *runner) playInputs(folder string) {
 	folder, err := filepath.Abs(folder)
 	exitOnError(err)

@@ -8,8 +8,8 @@
 //
 // The commands come from the scripts in cmd/cli/testdata/script and from the manual's sh blocks. Both are read from the
 // earlier commit, or from this checkout if a program is given. In each FOLDER, the data files are passed to the
-// commands that read their kind, and the reprise commands of the Markdown pages are run. No other text of those pages
-// is executed.
+// commands that read their kind, and the reprise commands of the Markdown pages are run.
+// No other text of those pages is executed.
 //
 // Each script, page or data file gets a scratch folder. Both builds run each command on the same state of that folder,
 // and the next command continues with what the earlier build left. So a difference belongs to one command, and today's

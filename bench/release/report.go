@@ -11,7 +11,6 @@ import (
 	"strings"
 )
 
-// diffReport gathers the differences of all commands.
 type diffReport struct {
 	isComplete    bool
 	numCompared   int
@@ -49,8 +48,8 @@ func readReport(records io.Reader, maxShown int) (*diffReport, error) {
 	}
 }
 
-// add records the differences of a command, and returns a phrase that says what was compared, such as "by status
-// alone".
+// add records the differences of a command, and returns a phrase that says what was compared,
+// such as "by status alone".
 func (r *diffReport) add(record commandRecord, maxShown int) string {
 	title := record.Where + ": reprise " + strings.Join(record.Args, " ")
 	if record.Before.Status != record.After.Status {

@@ -37,7 +37,6 @@ type commandRecord struct {
 	Before, After buildResult
 }
 
-// buildResult is the result of running a command with one build.
 type buildResult struct {
 	Status    int
 	CPUS      float64
@@ -46,7 +45,6 @@ type buildResult struct {
 	stdout    []byte
 }
 
-// runner holds what all sessions share.
 type runner struct {
 	oldProgram, newProgram string
 	sourceDir, scratchDir  string // the tree with the scripts and the manual; the parent of the sessions' folders

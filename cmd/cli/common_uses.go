@@ -14,8 +14,8 @@ type commonUse struct {
 	example      []string // commands to run in turn
 	precondition string   // what the example assumes, if more than the files of reprise init
 
-	// keepsRemedies is set if the error's remedies name other ways to use the command. Otherwise the example replaces
-	// them.
+	// keepsRemedies is set if the error's remedies name other ways to use the command.
+	// Otherwise the example replaces them.
 	keepsRemedies bool
 	takesMeans    bool // --input, --output and --rate can replace the example's trace
 }

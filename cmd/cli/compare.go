@@ -81,7 +81,6 @@ func (f *verdictFlags) compareOptions() (opts compare.Options, err error) {
 	return opts, nil
 }
 
-// compareFlags are the flags of `reprise compare`.
 type compareFlags struct {
 	verdictFlags
 	gates                      []string
@@ -314,7 +313,6 @@ func (f *compareFlags) gateError(results []*compare.Result) error {
 	return nil
 }
 
-// printResult prints value as JSON, or else the tables as Markdown or as text.
 func printResult(w io.Writer, asJSON, asMarkdown bool, value any, tables ...page.Table) error {
 	switch {
 	case asJSON:

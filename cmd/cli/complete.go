@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 )
 
-// oneOf completes a fixed set of words.
 func oneOf(words ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 }

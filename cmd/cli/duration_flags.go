@@ -36,8 +36,8 @@ func (d bareDuration) Set(text string) error {
 	return d.Value.Set(duration.String())
 }
 
-// parseDuration parses the value of a duration flag. A number other than 0 needs a unit unless numberMeansSeconds is
-// set.
+// parseDuration parses the value of a duration flag.
+// A number other than 0 needs a unit unless numberMeansSeconds is set.
 func parseDuration(text string, numberMeansSeconds bool) (time.Duration, error) {
 	_, numberErr := strconv.ParseFloat(text, 64)
 	seconds, secondsErr := time.ParseDuration(text + "s")

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// eventStream writes the progress of a study as lines of JSON. Its zero value writes nothing. It is safe for concurrent
-// use.
+// eventStream writes the progress of a study as lines of JSON. Its zero value writes nothing.
+// It is safe for concurrent use.
 type eventStream struct {
 	mu        sync.Mutex
 	out       io.Writer
@@ -48,7 +48,6 @@ func (e *eventStream) emit(event study.Event) {
 	_ = json.NewEncoder(e.out).Encode(event) // a lost event does not affect the result
 }
 
-// fleetEmitter returns a function that emits an event of this kind for a fleet.
 func (e *eventStream) fleetEmitter(kind string) func(*study.Fleet) {
 	return func(fleet *study.Fleet) { e.emit(study.Event{Event: kind, Fleet: fleet}) }
 }

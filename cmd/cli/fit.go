@@ -26,7 +26,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-// fitFlags are the flags of `reprise fit`.
 type fitFlags struct {
 	passLogs     []string
 	fitsRequests bool
@@ -250,7 +249,6 @@ func readPassLogs(paths []string) (log []fit.Logged, digest string, err error) {
 	return log, "sha256:" + hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// saveCard saves the model to --out, if set.
 func (f *fitFlags) saveCard(card *fit.Card) error {
 	if f.outFile == "" {
 		return nil

@@ -193,8 +193,8 @@ var unusedByFit = []string{"arrival", "limits", "sla", "output", "cluster.faults
 	"trace.path", "trace.input", "trace.output", "trace.cached", "trace.spread", "trace.pause_s"}
 
 // unusedKeyFindings reports the keys that a correction does not read. Keys on the command line get a caution. Keys in a
-// configuration file are expected there, and get only a note. Keys stored in a run were meant for that run, and get no
-// finding.
+// configuration file are expected there, and get only a note.
+// Keys stored in a run were meant for that run, and get no finding.
 func (f *fitFlags) unusedKeyFindings(
 	cmd *cobra.Command, base *config.Base, pace measurement.Pace,
 ) (findings metrics.Findings) {

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// explainFlagError rewrites an error of pflag's parser.
 func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 	switch e := err.(type) {
 	case *pflag.NotExistError:
@@ -41,8 +40,8 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 	return err
 }
 
-// letterWithValue matches an argument such as -kKEY. The text after the letter cannot be a flag's name, and may be a
-// secret.
+// letterWithValue matches an argument such as -kKEY.
+// The text after the letter cannot be a flag's name, and may be a secret.
 var letterWithValue = regexp.MustCompile(`^-[a-zA-Z].*[^a-z_-]...`)
 
 // unknownFlagError returns the error for an unknown flag. Its remedy names our counterpart of another tool's flag, a
@@ -168,7 +167,6 @@ func missingValueError(flag *pflag.Flag) error {
 	return usererr.Needs("--"+flag.Name, "a value").Remedy("Write one after the flag:%s", helpLineOf(flag))
 }
 
-// invalidValueError rewrites the error of a flag's Set.
 func invalidValueError(e *pflag.InvalidValueError) error {
 	flag := "--" + e.GetFlag().Name
 	switch cause := e.Unwrap().(type) {

@@ -53,8 +53,8 @@ func withFlagNames(flags *pflag.FlagSet, err error) error {
 			e.Value = flag.Value // as typed, not in ms
 		}
 
-		// Wrap the message before Field becomes a flag, so that sibling settings are still resolved relative to the
-		// key.
+		// Wrap the message before Field becomes a flag, so that sibling settings are still
+		// resolved relative to the key.
 		nameOf := func(mentioned string) usererr.Name { return nameByFlag(flags, mentioned) }
 		e.Wording = usererr.Of(invalid.PlaceFirst(e).Named(nameOf))
 		e.Field = flagAtFault

@@ -26,7 +26,6 @@ const (
 	readingGroup = "Reading the trace"
 )
 
-// groupOrder is the order of the groups in the help.
 var groupOrder = []string{
 	defaultGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup,
 }

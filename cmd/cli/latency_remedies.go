@@ -68,8 +68,8 @@ func setIfGiven[T any](field *T, value any) {
 	}
 }
 
-// explainShortage describes a lack of memory with its remedies, and appends the remedies to the matching finding in
-// startUp.
+// explainShortage describes a lack of memory with its remedies,
+// and appends the remedies to the matching finding in startUp.
 func (f *latencyShowFlags) explainShortage(d *deploy.Deployment, startUp metrics.Findings) string {
 	message := usererr.Of(f.withRemedies(d.Shortage))
 	for i, refusal := range d.Refusals() { // startUp begins with one finding for each

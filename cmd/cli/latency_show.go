@@ -26,7 +26,6 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// latencyShowFlags are the flags of `reprise latency show`.
 type latencyShowFlags struct {
 	settings    latency.Settings
 	deployment  latency.Deployment
@@ -117,7 +116,6 @@ type predictedPass struct {
 	sums  latency.Pass
 }
 
-// latencyReport is the command's result.
 type latencyReport struct {
 	Model    string              `json:"model"`
 	Predicts string              `json:"predicts"`

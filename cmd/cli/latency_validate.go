@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// latencyValidateFlags are the flags of `reprise latency validate`.
 type latencyValidateFlags struct {
 	dataFiles    []string
 	tableFiles   []string

@@ -13,13 +13,11 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
-// tableErrors holds the prediction errors for one kernel table.
 type tableErrors struct {
 	Table   string                 `json:"table"`
 	Formats []accuracy.TableErrors `json:"formats"`
 }
 
-// leaveOneOutErrors returns the leave-one-out errors of each --tables file.
 func (f *latencyValidateFlags) leaveOneOutErrors() ([]tableErrors, error) {
 	if f.gpu == "" {
 		return nil, usererr.Needs("--tables", "the GPU that the kernels were measured on").

@@ -27,8 +27,8 @@ func acceptMax(flags *pflag.FlagSet, meaning string) {
 	}
 }
 
-// parseMax returns the load flag whose value is max and its key, or nil. It rejects max in a command that does not
-// search.
+// parseMax returns the load flag whose value is max and its key, or nil.
+// It rejects max in a command that does not search.
 func parseMax(cmd *cobra.Command) (maxFlag *pflag.Flag, maxKey string, err error) {
 	for _, key := range sweep.Searchable {
 		flag := cmd.Flags().Lookup(loadtest.Flag(key))
@@ -76,8 +76,8 @@ func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 		return grid, err
 	}
 
-	// Clear the configuration's load, as a number in the flag would. The axis sets the value, so the flag counts as
-	// unset.
+	// Clear the configuration's load, as a number in the flag would.
+	// The axis sets the value, so the flag counts as unset.
 	f.maxLoadResets = loadResets(cmd.Flags())
 	flag.Changed = false
 	axis, err := keys.ParseAxis("--"+flag.Name+" "+sweep.Max, key+"="+sweep.Max)

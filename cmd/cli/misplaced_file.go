@@ -213,8 +213,8 @@ func readsRuns(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"compare", "explain", "report", "ui"}, commandName(cmd))
 }
 
-// suggestSimulating adds remedies for a command that reads runs: simulate the inputs first, and then pass the run's
-// folder.
+// suggestSimulating adds remedies for a command that reads runs: simulate the inputs first,
+// and then pass the run's folder.
 func suggestSimulating(cmd *cobra.Command, message *usererr.Error, leadIn, inputs string) *usererr.Error {
 	message = message.Remedy("%s: reprise simulate %s --out DIR", leadIn, inputs)
 	if commandName(cmd) == "compare" {
@@ -273,8 +273,8 @@ func misplacedMeasurement(cmd *cobra.Command, flag, path string) *usererr.Error 
 	return nil
 }
 
-// explainForcedFormat adds a remedy that says what --format does, if that flag is given and the trace fails on its
-// first line.
+// explainForcedFormat adds a remedy that says what --format does,
+// if that flag is given and the trace fails on its first line.
 func explainForcedFormat(cmd *cobra.Command, err error) error {
 	parseErr, _ := errors.AsType[*trace.Fault](err)
 	if traceErr, ok := errors.AsType[*trace.Refusal](err); ok && len(traceErr.Faults) > 0 {

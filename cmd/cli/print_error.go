@@ -27,8 +27,8 @@ func printError(w io.Writer, err error) {
 // messageOf returns the text of an error as users and programs get it.
 func messageOf(err error) string { return publicText(err.Error(), err) }
 
-// publicText hides the secrets in text, which is all or part of the message of err, and rewords the operating system's
-// errors in it.
+// publicText hides the secrets in text, which is all or part of the message of err,
+// and rewords the operating system's errors in it.
 func publicText(text string, err error) string { return human.HideKeys(rewordSystemErrors(text, err)) }
 
 // layOutError puts the prefix before each statement, which is a line without indentation. A width of 0 is no limit.

@@ -7,5 +7,4 @@ import (
 	"syscall"
 )
 
-// tightenUmask adds the denied bits to the umask.
 func tightenUmask(denied fs.FileMode) { syscall.Umask(syscall.Umask(0o077) | int(denied)) }

@@ -46,8 +46,8 @@ func (o *deploymentOutput) add(cmd *cobra.Command) {
 		"write the file of --deployment, with the best fleet's values, to `FILE`")
 }
 
-// validate rejects a path that cannot or must not be written, before the search begins. It also sets initialStamp and
-// inPlace.
+// validate rejects a path that cannot or must not be written, before the search begins.
+// It also sets initialStamp and inPlace.
 func (o *deploymentOutput) validate(cmd *cobra.Command, f *runFlags) error {
 	if !cmd.Flags().Changed("deployment-out") {
 		return nil

@@ -27,7 +27,6 @@ import (
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
-// recordFlags are the flags of `reprise record`.
 type recordFlags struct {
 	upstream       string
 	listen         string
@@ -107,7 +106,6 @@ func (f *recordFlags) addConversion(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.routesDir, "routes-dir", "", "`DIR` where the server saves expert ids that responses lack")
 }
 
-// validateOutput validates --out and --routes-dir.
 func (f *recordFlags) validateOutput() error {
 	if f.routesDir != "" {
 		if info, err := os.Stat(f.routesDir); err != nil || !info.IsDir() {
@@ -276,7 +274,6 @@ func loopsBack(u *url.URL, l net.Listener) bool {
 	})
 }
 
-// serveUntil serves until ctx ends or the listener fails.
 func serveUntil(ctx context.Context, l net.Listener, h http.Handler) (*http.Server, error) {
 	server := &http.Server{Handler: h, ErrorLog: log.New(io.Discard, "", 0)}
 	serveErr := make(chan error, 1)

@@ -193,8 +193,8 @@ func (f *recordFlags) output(abort *aborter) record.Output {
 	}
 }
 
-// startProgressLines prints the result of line every [progressInterval] until stop is called. With --quiet it prints
-// nothing.
+// startProgressLines prints the result of line every [progressInterval] until stop is called.
+// With --quiet it prints nothing.
 func (f *recordFlags) startProgressLines(w io.Writer, line func() string) (stop func()) {
 	if f.quiet {
 		return func() {}

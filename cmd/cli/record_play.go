@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/record"
 )
 
-// playFlags are the flags of `reprise record play`.
 type playFlags struct {
 	listen                  string
 	pauses, tolerant, quiet bool

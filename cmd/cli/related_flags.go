@@ -21,7 +21,6 @@ const (
 	maxOwners    = 6
 )
 
-// commandsWithFlag lists the commands below parent that have a flag.
 func commandsWithFlag(parent *cobra.Command, name string) (commands []string) {
 	for _, cmd := range parent.Commands() {
 		if cmd.Flags().Lookup(name) != nil {

@@ -28,7 +28,6 @@ type againstRun struct {
 	sides live.Sides
 }
 
-// addAgainst adds the flags of the comparison.
 func (f *replayFlags) addAgainst(cmd *cobra.Command) {
 	f.compareFlags.addGates(cmd)
 	f.compareFlags.addPrimary(cmd)

@@ -25,8 +25,8 @@ its --out folder. Calls that were open count as unfinished. No server is needed.
 To run the missing repetitions, repeat the replay command with --resume.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// The recovered files must be as private as the journals, which may also lie in a later run's folder beside
-			// DIR.
+			// The recovered files must be as private as the journals,
+			// which may also lie in a later run's folder beside DIR.
 			for _, dir := range []string{args[0], cmp.Or(rundir.Later(args[0]), args[0])} {
 				journals, _ := filepath.Glob(filepath.Join(dir, "*", rundir.JournalFile)) // only a bad pattern fails
 				inheritPermissions(append(journals, filepath.Join(dir, rundir.JournalFile))...)

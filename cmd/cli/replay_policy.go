@@ -18,7 +18,6 @@ import (
 // policyKeyPrefix begins the keys of a policy program.
 const policyKeyPrefix = "policy."
 
-// addPolicy adds the flags of a policy program.
 func (f *replayFlags) addPolicy(cmd *cobra.Command) {
 	defer beginGroup(cmd, serverGroup)()
 	flags := cmd.Flags()

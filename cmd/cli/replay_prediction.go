@@ -27,7 +27,6 @@ func (f *replayFlags) runsPrediction(cmd *cobra.Command) bool {
 	return cmd.Name() == "replay" && f.againstTargets == nil && f.baseConfig.NamesFleet()
 }
 
-// trackPredictedDir returns a predictor that also sets f.predictedDir.
 func (f *replayFlags) trackPredictedDir(predict work.Predictor) work.Predictor {
 	return func(ctx context.Context, spec work.Spec, dir, finalDir string) error {
 		if err := predict(ctx, spec, dir, finalDir); err != nil {
@@ -121,8 +120,8 @@ func (f *replayFlags) differenceFromInput() string {
 	return ""
 }
 
-// storedMetrics returns the main metrics of the run or the recommendation that setupFile belongs to, by their keys in a
-// summary.
+// storedMetrics returns the main metrics of the run or the recommendation that setupFile belongs to,
+// by their keys in a summary.
 func storedMetrics(setupFile string) map[string]gjson.Result {
 	valuesByKey := map[string]gjson.Result{}
 	switch dir := filepath.Dir(setupFile); filepath.Base(setupFile) {

@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// liveProgress is the progress bar of a replay.
 type liveProgress struct {
 	progressBar
 	last atomic.Pointer[live.Progress]

@@ -25,7 +25,6 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// reportFlags are the flags of `reprise report`.
 type reportFlags struct {
 	verdictFlags
 	reportOptions                     reports.Options

@@ -59,7 +59,6 @@ always give the same simulation.`,
 	return root
 }
 
-// newCommandGroup returns a command that only holds subcommands.
 func newCommandGroup(use, short, example string, commands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Example: example,

@@ -75,7 +75,6 @@ func setupFilesOf(args []string) []string {
 	return args
 }
 
-// configSources returns the inputs of the configuration that the command line describes.
 func (f *runFlags) configSources(cmd *cobra.Command, args []string) (sources config.Sources, err error) {
 	sources = config.Sources{Trace: f.traceFiles, OnUnroutable: f.onUnroutable, Set: f.set}
 	if err := checkReplayInputs(cmd, slices.Concat(args, f.traceFiles), f.quiet); err != nil {

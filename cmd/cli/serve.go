@@ -27,7 +27,6 @@ import (
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
-// serveFlags are the flags of `reprise serve`.
 type serveFlags struct {
 	listen              string
 	model               string
@@ -180,7 +179,6 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	defer listener.Close()
 
-	// The callback for block events refers to these two variables, which are set further down.
 	var serving *config.Serving
 	var events *serve.KVEvents
 	options := config.Options{Tool: toolInfo(), Overwrite: f.overwrite}
@@ -247,8 +245,8 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	return checkRunReplaced(cfg, result)
 }
 
-// newPublisher returns the KV event publisher, or nil without --kv-events. ranks holds each instance's
-// rank count.
+// newPublisher returns the KV event publisher, or nil without --kv-events.
+// ranks holds each instance's rank count.
 func (f *serveFlags) newPublisher(ctx context.Context, ranks []int, blockSize int) (*serve.KVEvents, error) {
 	if f.eventsAddress == "" {
 		return nil, nil
@@ -265,7 +263,6 @@ func (f *serveFlags) newPublisher(ctx context.Context, ranks []int, blockSize in
 	return events, nil
 }
 
-// serve answers requests until the server is stopped.
 func (f *serveFlags) serve(
 	cmd *cobra.Command,
 	listener net.Listener,
@@ -327,7 +324,7 @@ func (f *serveFlags) serve(
 }
 
 // stopContexts returns contexts that the first and the second stop signal cancel. The expiry of --for
-// counts as a first signal.
+// cancels closing too, but an abort still takes two signals.
 func (f *serveFlags) stopContexts(parent context.Context) (closing, abort context.Context, stop func()) {
 	abort, cancelAbort := context.WithCancel(parent)
 	closing, cancelClosing := context.WithCancel(abort)

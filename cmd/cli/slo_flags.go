@@ -94,7 +94,6 @@ func parseSLOTargets(targetsByClass map[string][]string) (*metrics.SLA, error) {
 	return sla, sla.Validate()
 }
 
-// failOn holds the conditions of --fail-on.
 type failOn []gate.Condition
 
 func (f *failOn) add(cmd *cobra.Command) {

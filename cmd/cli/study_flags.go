@@ -78,7 +78,6 @@ func addJobs(cmd *cobra.Command, jobs *int) {
 	})
 }
 
-// addAttain adds --attain, which sets *fraction.
 func addAttain(cmd *cobra.Command, fraction *float64, subject string) {
 	defer beginGroup(cmd, resultGroup)()
 	cmd.Flags().Func("attain", "`share` of "+subject+": 95% or 0.95 (default: sla.attain, or else 99%)",
@@ -88,7 +87,6 @@ func addAttain(cmd *cobra.Command, fraction *float64, subject string) {
 		})
 }
 
-// parseModelError reads the value of --model-error.
 func parseModelError(text string) (float64, error) {
 	return parseFraction("--model-error", text, "25% or 0.25")
 }
@@ -345,7 +343,6 @@ func (f *studyFlags) withResumeHint(stderr io.Writer, err error) error {
 	return asRunFailure(usererr.Of(err).Advise("", "%s", human.Sentence(f.resumeHint())))
 }
 
-// jsonOf returns what printJSON prints.
 func jsonOf(v any) ([]byte, error) {
 	var text bytes.Buffer
 	err := printJSON(&text, v)

@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// rewordSystemErrors finds the operating system's errors inside err, and replaces their messages in text with plainer
-// ones.
+// rewordSystemErrors finds the operating system's errors inside err,
+// and replaces their messages in text with plainer ones.
 func rewordSystemErrors(text string, err error) string {
 	plain := plainSystemError(err)
 	if plain == nil {
@@ -40,7 +40,6 @@ func rewordSystemErrors(text string, err error) string {
 	return strings.Join(lines, "\n")
 }
 
-// causesOf returns the errors that err wraps or joins.
 func causesOf(err error) []error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		return joined.Unwrap()

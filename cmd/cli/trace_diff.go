@@ -66,7 +66,6 @@ func printDifference(w io.Writer, d *transform.Difference, a, b string) {
 		d.Same, len(d.Changed), len(d.OnlyA), a, len(d.OnlyB), b)
 }
 
-// printFirstItems prints a line for each of the first 20 items.
 func printFirstItems[T any](w io.Writer, items []T, line func(T) string) {
 	const maxItems = 20
 	for _, item := range items[:min(maxItems, len(items))] {

@@ -25,7 +25,6 @@ const (
 	largeTraceGCPercent = 40
 )
 
-// infoFlags are the flags of `reprise trace info`.
 type infoFlags struct {
 	in            traceFlags
 	cacheBlocks   []int
@@ -146,7 +145,6 @@ const barWidth = 40
 // barLabelWidth is the room for the bin's bounds, the count and the percentage of a bar.
 const barLabelWidth = 42
 
-// printStats prints a trace's statistics as text.
 func printStats(w screen.Writer, traceStats *stats.Stats, verbose bool) {
 	onlyRequests := traceStats.Agents == nil
 	taskNoun := human.Task(onlyRequests)

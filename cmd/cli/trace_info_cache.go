@@ -93,8 +93,8 @@ type storeSize struct {
 	traffic string // what the size applies to, such as "100 requests"
 }
 
-// storeTolerance is the gain in hit rate that is too small to justify a larger store, as a fraction of all prompt
-// blocks.
+// storeTolerance is the gain in hit rate that is too small to justify a larger store,
+// as a fraction of all prompt blocks.
 const storeTolerance = 0.01
 
 // storeSize returns the smallest shared store whose hit rate is within [storeTolerance] of an unlimited one's. It

@@ -61,8 +61,8 @@ func (f *traceOutputFlags) create(stdout io.Writer, path string, h trace.Header)
 }
 
 // writeTrace writes the tasks of src, which come from t, and closes src. If ctx is cancelled or a task is rejected, no
-// file is left. A trace without tasks never replaces an existing file: it is saved beside the file, and an error says
-// so.
+// file is left. A trace without tasks never replaces an existing file: it is saved beside the file,
+// and an error says so.
 func (f *traceOutputFlags) writeTrace(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
 	peeked := &peekedSource{Source: src}
 	peeked.task, peeked.err = src.Next()

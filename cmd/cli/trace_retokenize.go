@@ -72,7 +72,6 @@ func (f *retokenizeFlags) validate() error {
 	return nil
 }
 
-// convert reads the trace and retokenizes it.
 func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokenize.Result, error) {
 	// Here --tokenizer is that of the target model, so the source is read without it.
 	in := f.in

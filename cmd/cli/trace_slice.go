@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-sim/reprise/trace/mooncake"
 )
 
-// sliceFlags are the flags of `reprise trace slice`.
 type sliceFlags struct {
 	in                         traceFlags
 	out                        traceOutputFlags

@@ -44,7 +44,6 @@ expectation, and exit with 2. Of a request log, list the first few.`,
 	return cmd
 }
 
-// traceCheck is the result of validating a trace.
 type traceCheck struct {
 	Files   []string `json:"files"`
 	Altered []string `json:"altered_files,omitempty"` // recordings that were cut or changed

@@ -62,7 +62,6 @@ func isLengthRange(key, value string) bool {
 	return (key == "trace.input" || key == "trace.output") && valueRange.MatchString(value)
 }
 
-// canVary reports whether a command's own --vary takes a key.
 func canVary(cmd *cobra.Command, key string) bool {
 	if cmd.Name() == "recommend" {
 		return recommend.MayVary(key)
@@ -81,8 +80,8 @@ func variedValues(value string) string {
 	return ""
 }
 
-// hasMiswrittenList reports whether a problem is about a list in --vary that has the wrong syntax, such as 2:8:2 or
-// [2,4].
+// hasMiswrittenList reports whether a problem is about a list in --vary that has the wrong syntax,
+// such as 2:8:2 or [2,4].
 func hasMiswrittenList(cmd *cobra.Command, problem study.Problem) bool {
 	for _, argument := range flagValuesOrArgs(cmd, "vary") {
 		_, list, _ := strings.Cut(argument, "=")

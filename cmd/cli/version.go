@@ -32,8 +32,8 @@ func (b buildInfo) String() string {
 	return fmt.Sprintf("reprise %s (commit %s, %s)", b.Version, b.Commit, b.Go)
 }
 
-// currentBuild identifies this build from linker flags, Go's build information or the source checkout, in
-// that order.
+// currentBuild identifies this build from linker flags,
+// Go's build information or the source checkout, in that order.
 func currentBuild() buildInfo {
 	b := buildInfo{version, commit, runtime.Version()}
 	if b.Commit == "" {

@@ -11,7 +11,6 @@ type Aliased interface {
 	Aliases() map[string]string
 }
 
-// canonicalKey returns the key of which path is an alias, or else path itself.
 func (r *Reading) canonicalKey(path string) string {
 	if a, ok := r.settings.Addr().Interface().(Aliased); ok {
 		return cmp.Or(a.Aliases()[path], path)

@@ -122,7 +122,6 @@ func (r *Reading) bindListOrWord(src valueSource, n ast.Node, v setting.ListOrWo
 	}
 }
 
-// bindOptional sets a nullable value.
 func (r *Reading) bindOptional(src valueSource, n ast.Node, v reflect.Value, path string) {
 	target := v
 	if v.IsNil() || !isSection(v.Type()) {
@@ -229,7 +228,6 @@ func (r *Reading) bindList(src valueSource, n ast.Node, v reflect.Value, path st
 	}
 }
 
-// describeType describes a type for an error message.
 func describeType(t reflect.Type) string {
 	if t == switchType {
 		return "true, false or auto"
@@ -302,7 +300,6 @@ func (s *valueSource) followAliases(n ast.Node) (ast.Node, *usererr.Error) {
 	return nil, usererr.New("an alias leads to itself").Remedy("Replace it with a value.")
 }
 
-// collectAnchors returns a document's anchored nodes by name.
 func collectAnchors(root ast.Node) map[string]ast.Node {
 	named := map[string]ast.Node{}
 	ast.Walk(anchorVisitor(named), root)
@@ -326,7 +323,6 @@ func isMapping(n ast.Node) bool {
 	return false
 }
 
-// mappingEntries returns the key-value pairs of a mapping.
 func mappingEntries(n ast.Node) []*ast.MappingValueNode {
 	switch m := n.(type) {
 	case *ast.MappingNode:

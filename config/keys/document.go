@@ -207,7 +207,6 @@ func (s *valueSource) fileSyntaxProblem(text []byte, err error) *Problem {
 	return newProblem(problem.At, "", broken)
 }
 
-// syntaxProblem converts a parser error to a Problem.
 func (s *valueSource) syntaxProblem(err error) *Problem {
 	e, ok := err.(yaml.Error)
 	if !ok {

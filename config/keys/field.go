@@ -19,7 +19,6 @@ type structField struct {
 	index    []int // for FieldByIndex
 }
 
-// fieldsByType holds the result of fieldsOf for each type.
 var fieldsByType sync.Map
 
 // fieldsOf lists the keys of a struct type in the order of its fields; inlined structs are flattened.
@@ -77,14 +76,12 @@ func (f *structField) valueIn(parent reflect.Value) reflect.Value {
 	return v
 }
 
-// eachField visits the keys of a struct and their values.
 func eachField(v reflect.Value, visit func(f structField, v reflect.Value)) {
 	for _, f := range fieldsOf(v.Type()) {
 		visit(f, f.valueIn(v))
 	}
 }
 
-// findField returns the struct field for a key.
 func findField(v reflect.Value, key string) (value reflect.Value, ok bool) {
 	fields := fieldsOf(v.Type())
 	for i := range fields {
@@ -125,7 +122,6 @@ func isList(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct
 }
 
-// derefType dereferences t if it is a pointer type.
 func derefType(t reflect.Type) reflect.Type {
 	if t.Kind() == reflect.Pointer {
 		return t.Elem()
@@ -200,7 +196,6 @@ func (k *Key) Name() string {
 // Optional reports whether the key may be null.
 func (k *Key) Optional() bool { return k.Type.Kind() == reflect.Pointer }
 
-// joinPath appends key to a dotted path.
 func joinPath(path, key string) string {
 	if path == "" {
 		return key

@@ -95,8 +95,8 @@ func (r *Reading) nameOf(key string) (name usererr.Name, isGiven bool) {
 	return name, false
 }
 
-// isClearedBy reports whether the origin is another key's flag that merely cleared this key, as --users clears the
-// rate.
+// isClearedBy reports whether the origin is another key's flag that merely cleared this key,
+// as --users clears the rate.
 func (r *Reading) isClearedBy(origin Origin, key string) bool {
 	if origin.Kind != Flag || isKeyValueFlag(origin.At) || tunable.IsFlagForKey(origin.At, key) {
 		return false
@@ -105,8 +105,8 @@ func (r *Reading) isClearedBy(origin Origin, key string) bool {
 	return !exists || value.IsZero()
 }
 
-// settableName returns a name whose text is the key's path. Its Setter is the command's flag for the key, or else
-// --set.
+// settableName returns a name whose text is the key's path.
+// Its Setter is the command's flag for the key, or else --set.
 func (r *Reading) settableName(key string) usererr.Name {
 	name := usererr.Name{Text: withBrackets(key), Setter: "--set " + key + "="}
 	if flag := r.Flags[key]; flag != "" {

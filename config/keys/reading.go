@@ -117,8 +117,8 @@ func (r *Reading) Give(argument, path string, value any) {
 	r.recordOrigin(path, Origin{At: argument, Kind: Flag}, false)
 }
 
-// recordOrigin records where a key was set. Unless keepsChildren is true, it forgets the origins of the keys below
-// it.
+// recordOrigin records where a key was set. Unless keepsChildren is true,
+// it forgets the origins of the keys below it.
 func (r *Reading) recordOrigin(path string, o Origin, keepsChildren bool) {
 	if path == "" {
 		return
@@ -155,8 +155,8 @@ func (r *Reading) setFromText(src valueSource, path, text string) {
 	}
 }
 
-// fieldToSet returns the value at a path. If the whole path is valid, it allocates optional sections
-// along the way.
+// fieldToSet returns the value at a path. If the whole path is valid,
+// it allocates optional sections along the way.
 func (r *Reading) fieldToSet(src valueSource, path string) (v reflect.Value, ok bool) {
 	v = r.settings
 	walked := ""

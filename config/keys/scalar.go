@@ -99,7 +99,6 @@ func setInteger(n ast.Node, v reflect.Value) bool {
 	return false
 }
 
-// textOf returns the value of a string node.
 func textOf(n ast.Node) (string, bool) {
 	switch t := n.(type) {
 	case *ast.StringNode:

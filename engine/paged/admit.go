@@ -11,8 +11,8 @@ import (
 // leaves, so decode passes can advance in bulk without looking at the queue. If the next pass might admit the request,
 // headBlocked must be false.
 
-// numAdmissible counts the requests that admission can try: queued, loaded from a lower tier, or received from a
-// prefill pool.
+// numAdmissible counts the requests that admission can try: queued, loaded from a lower tier,
+// or received from a prefill pool.
 func (r *Rank) numAdmissible() int {
 	return r.waiting.len() + len(r.tierLoads.ready) + len(r.handoffs.received)
 }
@@ -220,8 +220,8 @@ func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int3
 	return newBlocks
 }
 
-// startRunning admits a request and schedules chunkLen tokens after its cached ones. Its blocks must be allocated
-// already.
+// startRunning admits a request and schedules chunkLen tokens after its cached ones.
+// Its blocks must be allocated already.
 func (r *Rank) startRunning(slot int32, cached, chunkLen int32, st *stepState, fx *engine.Effects) {
 	req := r.requests[slot]
 	r.appendRunning(slot)

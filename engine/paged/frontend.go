@@ -48,8 +48,8 @@ func (f *frontEnd) Hopeless(call *engine.Request) string {
 	return cmp.Or(f.overlongReason(call.InputTokens), f.oversizedReason(int32(peak)))
 }
 
-// unservableReason returns why AISimulate's scheduler rejects a request with the given prompt length and output limit,
-// or "".
+// unservableReason returns why AISimulate's scheduler rejects a request with the given prompt
+// length and output limit, or "".
 func (f *frontEnd) unservableReason(promptLen, maxOutputs int32) string {
 	tokens := promptLen
 	if f.truncatesOutput { // TensorRT-LLM counts the output too

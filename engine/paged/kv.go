@@ -15,8 +15,8 @@ type kvManager struct {
 	blockCache
 	kvCoordinator
 	// registerStep is how many tokens a request must have beyond request.registeredTokens before registerKnown can
-	// cache another block. With fewer tokens, callers skip the call. It is 0 for a hybrid model, so that they never
-	// skip it.
+	// cache another block. With fewer tokens, callers skip the call.
+	// It is 0 for a hybrid model, so that they never skip it.
 	registerStep int32
 	// owedToLoads counts the blocks that loading requests still need for their known tokens. Keeping them free
 	// prevents a deadlock between loads (vLLM _inflight_prefill_reserved_blocks).
@@ -90,8 +90,8 @@ func (c *blockCache) heldBlocks(req *request, n int32) int32 {
 	return c.blocksFor(n)
 }
 
-// withLookahead returns how many KV slots a request needs when n tokens are computed, including the draft model's
-// slots.
+// withLookahead returns how many KV slots a request needs when n tokens are computed,
+// including the draft model's slots.
 func (c *blockCache) withLookahead(n int32) int32 {
 	if c.lookahead > 0 && c.maxModelLen > 0 {
 		return min(n+c.lookahead, c.maxModelLen)

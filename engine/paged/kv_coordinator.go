@@ -26,7 +26,6 @@ type blockLookup interface {
 	residentTokens(hashes []uint64, limit int) int
 }
 
-// blockDemand counts the blocks that requests need.
 type blockDemand interface {
 	// blocksToAllocate returns how many more blocks a request needs to compute n more tokens.
 	blocksToAllocate(req *request, computed, n int32) int32
@@ -87,8 +86,8 @@ type decodeAllocation interface {
 	// decodeDemand returns how many blocks the decoding requests take in the next pass.
 	decodeDemand() int32
 	// allocateForAll gives all decoding requests the blocks for their next token, and each request partials[i] the
-	// blocks for chunkLens[i] tokens. It calls schedule for each chunk that is not empty. need is the total number of
-	// blocks.
+	// blocks for chunkLens[i] tokens. It calls schedule for each chunk that is not empty.
+	// need is the total number of blocks.
 	allocateForAll(need int32, partials, chunkLens []int32, schedule func(slot, n int32))
 	// allocateRound gives the outcomes' requests the blocks for n more tokens each, in one allocation. tookBlocks is
 	// true if any block was needed. If ok is false, nothing was done and the caller must allocate for each request.

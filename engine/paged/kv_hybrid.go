@@ -73,8 +73,8 @@ func (*hybridCoordinator) allocateRound([]passOutcome, int32) (tookBlocks, ok bo
 	return false, false
 }
 
-// tablesOf returns the tables of a request. The first call creates them and, with prefix caching, hashes the request's
-// blocks.
+// tablesOf returns the tables of a request. The first call creates them and, with prefix caching,
+// hashes the request's blocks.
 func (h *hybridCoordinator) tablesOf(req *request) *kvcache.Table {
 	if req.tables != nil {
 		return &req.tables.Table
@@ -116,8 +116,8 @@ func (h *hybridCoordinator) lookUpFull(req *request, limit int32, _ int) cacheHi
 	return toCacheHit(h.groups.FindFull(h.tablesOf(req), int(limit*h.blockSize)))
 }
 
-// hitKeptByLoad keeps only the blocks of full attention. The load supplies the windows and states for the position at
-// which it ends.
+// hitKeptByLoad keeps only the blocks of full attention.
+// The load supplies the windows and states for the position at which it ends.
 func (h *hybridCoordinator) hitKeptByLoad(req *request, hit cacheHit) cacheHit {
 	return h.lookUpFull(req, hit.tokens/h.blockSize, h.nextPass)
 }

@@ -13,8 +13,8 @@ func (h *hybridCoordinator) joinDecodeSet(slot int32) {
 	h.setDuePass(req, req.joinPass)
 }
 
-// leaveDecodeSet notes the tokens that the request may still have in flight. They are not tracked while it is in the
-// decode set.
+// leaveDecodeSet notes the tokens that the request may still have in flight.
+// They are not tracked while it is in the decode set.
 func (h *hybridCoordinator) leaveDecodeSet(req *request, p int) {
 	for pass := max(req.joinPass, p-h.depth); pass < p; pass++ {
 		h.recordInFlight(req, pass, 1)

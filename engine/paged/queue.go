@@ -27,7 +27,6 @@ func (q *fcfsQueue) len() int { return q.count }
 
 func (q *fcfsQueue) head() int32 { return q.ring[q.headIndex] }
 
-// entryAt returns a pointer to the i-th entry from the head.
 func (q *fcfsQueue) entryAt(i int) *int32 {
 	return &q.ring[(q.headIndex+i)&(len(q.ring)-1)]
 }

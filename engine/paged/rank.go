@@ -82,7 +82,6 @@ func (r *Rank) Reserve(call *engine.Request, fx *engine.Effects) {
 	r.handoffs.enqueue(r.newRequest(call), fx)
 }
 
-// newRequest allocates a slot for a new request.
 func (r *Rank) newRequest(call *engine.Request) int32 {
 	slot := r.allocSlot()
 	req := r.requests[slot]

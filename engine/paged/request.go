@@ -75,7 +75,6 @@ type request struct {
 	tables *blockTables  // block tables of a hybrid model, from its first lookup
 }
 
-// outputsAt returns the number of outputs at the start of pass p.
 func (req *request) outputsAt(p int) int32 {
 	if req.state == stateDecoding {
 		return req.numOutputs + int32(p-req.joinPass)
@@ -100,7 +99,6 @@ func (req *request) yieldsToken() bool {
 	return req.numComputed >= req.numTokens() && req.numOutputs < req.maxOutputs
 }
 
-// lastDecodePass returns the pass in which a decoding request gets its last token.
 func (req *request) lastDecodePass() int {
 	return req.joinPass + int(req.maxOutputs-req.numOutputs) - 1
 }

@@ -87,7 +87,6 @@ func (t *requestTable) findSlot(row int32) (slot int32, ok bool) {
 	return noSlot, false
 }
 
-// removeRow removes a request from a list of slots.
 func (t *requestTable) removeRow(list *[]int32, row int32) (slot int32, ok bool) {
 	i := slices.IndexFunc(*list, func(slot int32) bool { return t.requests[slot].row == row })
 	if i < 0 {

@@ -116,7 +116,6 @@ func (r *rules) peakTokens(promptLen, maxOutputs int32) int64 {
 // under speculation, in a pipeline, and at a depth above 2.
 func (r *rules) schedulesSingly() bool { return r.tokensOnSchedule || r.tokensOnCompletion }
 
-// rulesOf returns the rules of resolved settings.
 func rulesOf(s *engine.Settings) rules {
 	r := versionOf(s).newRules(s)
 	r.blockSize = int32(s.BlockSize)

@@ -124,8 +124,8 @@ func (st *stepState) capChunk(n int32) int32 {
 }
 
 // serveAtOnce is the fast path for running requests. If budget and blocks suffice for all of them, their order does not
-// matter and it schedules them together. Otherwise it schedules nothing and returns false, and the caller must call
-// walkRunning.
+// matter and it schedules them together. Otherwise it schedules nothing and returns false,
+// and the caller must call walkRunning.
 func (r *Rank) serveAtOnce(st *stepState) bool {
 	numDecodes := int32(r.decodeSet.count)
 	var neededBlocks, partialTokens int32

@@ -37,8 +37,8 @@ func (l *tierLoads) begin() {
 	l.lower.Begin(req.row)
 }
 
-// blocksNeeded returns how many blocks a loading request holds or is owed: enough for its known tokens and first
-// output.
+// blocksNeeded returns how many blocks a loading request holds or is owed: enough for its
+// known tokens and first output.
 func (l *tierLoads) blocksNeeded(req *request) int32 {
 	if l.reservesOutput { // guaranteed_no_evict: for its whole output
 		return l.kv.peakBlocks(req.promptLen + req.maxOutputs)

@@ -5,7 +5,6 @@ import (
 	"slices"
 )
 
-// waitlist holds the requests that wait for admission.
 type waitlist struct {
 	requestQueue
 	table        *requestTable
@@ -17,7 +16,6 @@ type waitlist struct {
 	candidates  []sortCandidate // scratch space for sortByCachedPrefix
 }
 
-// add queues a new request.
 func (w *waitlist) add(slot int32) {
 	w.push(slot)
 	w.promptTokens += int64(w.table.requests[slot].promptLen)
@@ -29,12 +27,10 @@ func (w *waitlist) requeue(slot int32) {
 	w.promptTokens += int64(w.table.requests[slot].promptLen)
 }
 
-// removeHead pops the head and subtracts its prompt from promptTokens.
 func (w *waitlist) removeHead() {
 	w.promptTokens -= int64(w.table.requests[w.pop()].promptLen)
 }
 
-// withdraw removes a request wherever it is.
 func (w *waitlist) withdraw(slot int32) {
 	w.remove(slot)
 	w.promptTokens -= int64(w.table.requests[slot].promptLen)

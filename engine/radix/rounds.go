@@ -103,8 +103,8 @@ func (p *sglangPlanner) steadyTokens() (tokens int) {
 		for i := range b.entries {
 			entry := &b.entries[i]
 			req := expected[i]
-			// Stop before the last token of maxNewTokens, at which [sglangPlanner.isFinishing] takes the request out of
-			// the batch.
+			// Stop before the last token of maxNewTokens, at which [sglangPlanner.isFinishing] takes
+			// the request out of the batch.
 			tokens = min(tokens, min(req.outputLen, req.maxNewTokens-1)-req.outputsPlanned)
 			repeats := entry.request == req && entry.tokens == tokensPerPass && req.validIn(b)
 			mayHaveEvent := req.cancelled || req.outputsDone == 0 || tokens < int(tokensPerPass)

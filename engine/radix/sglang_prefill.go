@@ -241,8 +241,8 @@ func (a *prefillAdder) checkRoom(req *request) (limit int, fits bool) {
 }
 
 // firstChunkLen returns the length of a waiting request's first chunk, at most limit; 0 or less leaves the request
-// waiting. isCut is true if the chunk ends early, at the branching point, where a Mamba state is saved for later
-// requests.
+// waiting. isCut is true if the chunk ends early, at the branching point,
+// where a Mamba state is saved for later requests.
 func (a *prefillAdder) firstChunkLen(req *request, limit int) (n int, isCut bool) {
 	uncached := req.seqLen() - req.hitLen
 	toBranch := a.recurrentStates.branchCut(req, req.hitLen, limit)

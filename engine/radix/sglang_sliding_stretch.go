@@ -81,8 +81,8 @@ func (p *sglangPlanner) passesBlocked(req *request, limit int) int {
 
 // failAdmissions has the side effects of n failed admissions between which nothing is evicted. They matter for the
 // eviction order: each attempt looks up the first waiting request, and every recheckInterval-th may mark waiting
-// prefixes as used ([queueSorter.refreshPrefixes]). Refreshes after the second change nothing, so they are only
-// counted.
+// prefixes as used ([queueSorter.refreshPrefixes]).
+// Refreshes after the second change nothing, so they are only counted.
 func (p *sglangPlanner) failAdmissions(n int) {
 	req := p.waiting[0]
 	for refreshed := 0; n > 0; {
@@ -117,8 +117,8 @@ func (p *sglangPlanner) evictAhead(n int) {
 			p.failAdmissions(passes)
 		}
 
-		// Follow the order of a planned pass: evict for the growth, retire old windows, free a page per request, and
-		// allocate.
+		// Follow the order of a planned pass: evict for the growth, retire old windows,
+		// free a page per request, and allocate.
 		p.cache.passesAhead = done // block events name the pass that evicts
 		if withoutEviction == 0 {
 			p.pool.MakeRoom(p.decodeGrowth(done + 1))

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// The evenness of arrivals is judged on the first maxArrivals tasks. Fewer than minArrivals do not show how bursty the
-// traffic is.
+// The evenness of arrivals is judged on the first maxArrivals tasks.
+// Fewer than minArrivals do not show how bursty the traffic is.
 const (
 	minArrivals = 100
 	maxArrivals = 500
@@ -44,8 +44,8 @@ func evenArrivalFindings(t trace.Trace) (findings metrics.Findings) {
 }
 
 // firstArrivals returns the release times in ms of the first maxArrivals tasks. It skips the later turns of a session,
-// which follow its answers and so are not independent. It stops silently at a read error, which the run itself will
-// report.
+// which follow its answers and so are not independent.
+// It stops silently at a read error, which the run itself will report.
 func firstArrivals(t trace.Trace) (times []float64) {
 	source, err := t.Tasks()
 	if err != nil {

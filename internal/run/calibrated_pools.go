@@ -48,7 +48,6 @@ type calibratedPool struct {
 	linkRemedy                   advice.Advice
 }
 
-// measuredByUser reports whether the user's own measurements cover the pool.
 func (c *calibratedPool) measuredByUser() bool { return c.hasCorrection && !c.isCarriedOver }
 
 // rangeOf returns the error range of a metric, which the user's own measurements may narrow.
@@ -79,8 +78,8 @@ func isDisaggregated(pools []calibratedPool) bool {
 	return slices.ContainsFunc(pools, func(c calibratedPool) bool { return c.Traits&calibration.Disaggregated != 0 })
 }
 
-// unmeasuredFindings returns at most one finding, which says why the predicted times of the pools are less certain than
-// usual.
+// unmeasuredFindings returns at most one finding,
+// which says why the predicted times of the pools are less certain than usual.
 func unmeasuredFindings(pools []calibratedPool) (findings metrics.Findings) {
 	var modelWarning string
 	if slices.ContainsFunc(pools, func(c calibratedPool) bool { return c.IsThinlyMeasured() && !c.hasCorrection }) {

@@ -33,8 +33,8 @@ const (
 	fillSeed = 43
 )
 
-// CapacityCheck says when a second run measures the fleet's maximum throughput. A rate near that maximum counts as
-// saturated.
+// CapacityCheck says when a second run measures the fleet's maximum throughput.
+// A rate near that maximum counts as saturated.
 type CapacityCheck uint8
 
 // IfCrowded and IfBusy also check any run that had a long queue, or that has the finding concurrency_cap.

@@ -80,8 +80,8 @@ func (p *Pool) Hardware() string {
 }
 
 // fixedTimesFindings warns if a latency model that was fitted to forward passes is used for hardware that it may not
-// have measured. A model that was fitted with a named GPU and language model needs no warning, because it refuses other
-// hardware.
+// have measured. A model that was fitted with a named GPU and language model needs no warning,
+// because it refuses other hardware.
 func (p *Pool) fixedTimesFindings() (findings metrics.Findings) {
 	if p.Latency.Model != "fitted" || p.Hardware() == "" {
 		return nil

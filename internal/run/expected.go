@@ -50,8 +50,8 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 	}
 }
 
-// scaledInterval returns the range from low*predicted to high*predicted. It returns nil unless predicted is positive
-// and finite.
+// scaledInterval returns the range from low*predicted to high*predicted.
+// It returns nil unless predicted is positive and finite.
 func scaledInterval(predicted, low, high float64) *metrics.Interval {
 	if !(predicted > 0) || math.IsInf(predicted, 0) {
 		return nil
@@ -59,8 +59,8 @@ func scaledInterval(predicted, low, high float64) *metrics.Interval {
 	return &metrics.Interval{Predicted: predicted, Low: low * predicted, High: high * predicted}
 }
 
-// describeOutput formats the range of a throughput and, unless perMillion is nil, the range of the cost of a million
-// tokens.
+// describeOutput formats the range of a throughput and, unless perMillion is nil,
+// the range of the cost of a million tokens.
 func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
 	text := formatRangeEnd(rate.Low) + " to " + formatRangeEnd(rate.High) + " output tok/s"
 	minFactor, maxFactor := rate.Predicted/rate.High, rate.Predicted/rate.Low

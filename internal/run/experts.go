@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// countExperts makes pools predict pass times from the trace's recorded expert ids, if enabled and the ids
-// fit the model.
+// countExperts makes pools predict pass times from the trace's recorded expert ids,
+// if enabled and the ids fit the model.
 func (s *service) countExperts(t trace.Trace) error {
 	open := sync.OnceValues(func() (*moe.Recording, error) {
 		r, err := moe.Open(t)

@@ -147,7 +147,6 @@ func (f *fleetRun) attachController(s *service) (err error) {
 	return files.StartOrders()
 }
 
-// findings collects the findings of the scaling policies.
 func (f *fleetRun) findings() (findings metrics.Findings) {
 	for _, s := range f.scalers {
 		r, ok := s.Policy.(fleet.Reporter)
@@ -158,7 +157,6 @@ func (f *fleetRun) findings() (findings metrics.Findings) {
 	return findings
 }
 
-// poolOf returns the index of an instance's pool.
 func (f *fleetRun) poolOf(u *metrics.Use) int {
 	return sort.Search(len(f.plan.Pools), func(i int) bool {
 		p := &f.plan.Pools[i]

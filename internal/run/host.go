@@ -64,7 +64,6 @@ func (p *Pool) cacheSettings(plan *Plan) cluster.CacheSettings {
 	return cache
 }
 
-// tierSettings returns the settings of the pool's cache tiers and meta store.
 func (p *Pool) tierSettings(plan *Plan) *cluster.TierSettings {
 	cache := p.cacheSettings(plan)
 	cache.L1Blocks = HostBlocks(&p.Deployment, &cache, max(p.Engine.DPSize, p.replicasPerInstance))

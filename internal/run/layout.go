@@ -35,8 +35,8 @@ func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
 	return "cache tiers"
 }
 
-// layoutFindings says how the simulated cache of a model with sliding windows or Mamba states differs from the real
-// one.
+// layoutFindings says how the simulated cache of a model with sliding windows or Mamba states
+// differs from the real one.
 func layoutFindings(plan *Plan, p *Pool, findings *metrics.Findings) {
 	e, sharded := &p.Engine, p.Sharded
 	readsPrefixes := func() bool {

@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// pairPools joins a prefill pool and its decode pool.
 func (s *service) pairPools(prefill, decode *cluster.Cluster, source, destination *Pool) error {
 	backend, err := source.Engine.Builder()
 	if err != nil {

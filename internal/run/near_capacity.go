@@ -55,8 +55,8 @@ func (s *Simulation) nearCapacityLine(
 		return ""
 	}
 
-	// Try the end of the range that works against the verdict: faster passes if the run had a queue, and otherwise
-	// slower ones.
+	// Try the end of the range that works against the verdict: faster passes if the run had a queue,
+	// and otherwise slower ones.
 	strain := summary.Strain()
 	queued := strain != metrics.KeptUp
 	factor := passError.High
@@ -92,8 +92,8 @@ func (s *Simulation) peaksKeepUp(ctx context.Context, fullRun *metrics.Summary, 
 
 // busiestPeriods returns the two periods of a long run that would be overloaded first. A period that runs alone is
 // overloaded sooner than within the whole run, because its caches start cold and it takes fewer delayed requests to
-// reach 1 % of its requests. The result is nil if the run cannot be cut up, as when calls wait for earlier ones or the
-// fleet changes.
+// reach 1 % of its requests. The result is nil if the run cannot be cut up,
+// as when calls wait for earlier ones or the fleet changes.
 func (s *Simulation) busiestPeriods() (periods []Variation) {
 	const parts, minWindows = 6, 6
 	p, utilizations := s.plan, s.observer.pressure.utilizationByWindow
@@ -210,8 +210,8 @@ type loadPressure struct {
 	tracksBacklogs bool // fill bucketPressure.backlogs, for [loadPressure.hasSlack]
 }
 
-// bucketPressure sums how much of a bucket's capacity its requests used, in the current window of arrivals and in
-// total.
+// bucketPressure sums how much of a bucket's capacity its requests used,
+// in the current window of arrivals and in total.
 type bucketPressure struct {
 	prefillRanks, maxSeqs, cacheTokens float64 // the bucket's capacity
 
@@ -361,8 +361,8 @@ func (p *loadPressure) isCrowded() bool {
 }
 
 // staysOverloaded reports whether a twentieth of the requests would still wait long with pass times multiplied by
-// factor, which is below 1. To be safe, it assumes that all admissions would come somewhat earlier than that speedup
-// allows.
+// factor, which is below 1. To be safe, it assumes that all admissions would come somewhat
+// earlier than that speedup allows.
 func (p *loadPressure) staysOverloaded(factor float64) bool {
 	waiting := lists.Sum(p.lateHistogram[min(int(1/factor/lateStep)+2, lateSteps):])
 	return waiting >= max(minCallsToFlip, p.numCalls/20)

@@ -2,7 +2,6 @@ package run
 
 import "github.com/reprise-sim/reprise/fleet"
 
-// reportingPolicy is a scaling policy with findings.
 type reportingPolicy interface {
 	fleet.Policy
 	fleet.Reporter

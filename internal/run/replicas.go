@@ -59,8 +59,8 @@ func (p *Pool) splitRanks() (err error) {
 	return err
 }
 
-// faultsOnReplicas repeats a fault of a configured instance for each instance into which [Pool.splitRanks] has split
-// it.
+// faultsOnReplicas repeats a fault of a configured instance for each instance into which
+// [Pool.splitRanks] has split it.
 func faultsOnReplicas(faults []fleet.Fault, pools []Pool, infos []fleet.PoolInfo) (expanded []fleet.Fault) {
 	for _, f := range faults {
 		i, err := f.Locate(infos)

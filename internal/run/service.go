@@ -113,8 +113,8 @@ func newService(plan *Plan, options Options) (s *service, err error) {
 	return s, err
 }
 
-// start opens the output files and builds idle instances. The caller sets only the traces in files, or nothing for a
-// server.
+// start opens the output files and builds idle instances.
+// The caller sets only the traces in files, or nothing for a server.
 func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[string]int) (err error) {
 	plan := s.plan
 	files.Settings = plan.Output
@@ -209,7 +209,6 @@ func (s *service) newBuckets() error {
 	return nil
 }
 
-// newCluster builds a pool's instances and router.
 func (s *service) newCluster(pool *Pool, shared *cluster.ServiceSetup) (*cluster.Cluster, error) {
 	router := pool.routerSettings()
 	setup := cluster.Setup{

@@ -84,7 +84,6 @@ func deadlineMs(sla *metrics.SLA, class string) float64 {
 	return min(*cmp.Or(bounds.TTFTMs, &never), *cmp.Or(bounds.E2EMs, &never))
 }
 
-// addRow counts a call that the run has emitted.
 func (b *missBudget) addRow(r *metrics.Row) {
 	if b.locateWindow() {
 		b.countCall(&b.emittedCounts, r)
@@ -99,7 +98,6 @@ func (b *missBudget) locateWindow() bool {
 	return b.isWindowKnown
 }
 
-// countCall adds the outcome of a call that has ended to counts.
 func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
 	misses := missesOf(b.sla, r)
 	missed := misses != 0

@@ -45,7 +45,6 @@ func missesOf(sla *metrics.SLA, r *metrics.Row) (m missSet) {
 	return m
 }
 
-// scoredCall is what a score needs of a request.
 type scoredCall struct {
 	arrivalMs, endMs float64
 	promptTokens     int32

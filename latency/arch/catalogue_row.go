@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// catalogueRow holds the cells of one row of a catalogue file. A row counts the layers of each kind instead of listing
-// them.
+// catalogueRow holds the cells of one row of a catalogue file.
+// A row counts the layers of each kind instead of listing them.
 type catalogueRow struct {
 	modelShape
 	latentSizes                                   Latent
@@ -104,8 +104,8 @@ func readRow(cells *table.Row) (*Model, error) {
 	return row.buildModel()
 }
 
-// expandLayers turns the row's layer counts into the per-layer lists of modelShape. The order of the layers does not
-// affect cost.
+// expandLayers turns the row's layer counts into the per-layer lists of modelShape.
+// The order of the layers does not affect cost.
 func (r *catalogueRow) expandLayers() error {
 	fullLayers := r.numLayers - r.windowLayers - r.linearLayers
 	if min(fullLayers, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.numLayers-r.indexSharedLayers) < 0 ||

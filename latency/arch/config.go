@@ -182,7 +182,6 @@ func (c *hfConfig) setDefaults(defaultsJSON string) {
 	}
 }
 
-// has reports whether a field is present and not null.
 func (c *hfConfig) has(field string) bool {
 	raw, ok := c.values[field]
 	return ok && !isNull(raw)
@@ -218,7 +217,6 @@ func decodeJSON(text []byte, v any) error {
 	return nil
 }
 
-// addInvalid records an invalid field, as "FIELD must be WANT, but is GOT".
 func (c *hfConfig) addInvalid(field, got, want string) {
 	c.addError(field, "must be %s, but is %s", want, got)
 }
@@ -257,7 +255,6 @@ func (c *hfConfig) nestedConfig(field string) *hfConfig {
 	return inner
 }
 
-// excerpt returns the start of a value on one line.
 func excerpt(raw json.RawMessage) string {
 	var line bytes.Buffer
 	if err := json.Compact(&line, raw); err != nil || line.Len() <= 40 {

@@ -155,7 +155,6 @@ func (c *hfConfig) modelType() string {
 	return modelType
 }
 
-// suggestFamilies adds a remedy to the error that lists the families nearest to name.
 func suggestFamilies(unknown *usererr.Error, name string) *usererr.Error {
 	nearest := usererr.And(nearestNames(Families(), name))
 	return unknown.Remedy("The known families include %s. To list all, run: reprise catalog add --help", nearest)

@@ -130,8 +130,8 @@ func readKimiLinear(cfg *hfConfig, s *modelShape) {
 	}
 }
 
-// readQwenHybrid reads dense or MoE models with full attention in every n-th layer and linear attention
-// in the rest.
+// readQwenHybrid reads dense or MoE models with full attention in every n-th layer
+// and linear attention in the rest.
 func readQwenHybrid(cfg *hfConfig, s *modelShape) {
 	if cfg.has("n_routed_experts") {
 		readQwenExperts(cfg, s)

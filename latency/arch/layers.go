@@ -78,7 +78,6 @@ func (c *hfConfig) readWindows(s *modelShape) {
 	}
 }
 
-// kindByLayerType maps the values of layer_types to attention kinds.
 var kindByLayerType = map[string]attentionKind{
 	"full_attention":    fullAttention,
 	"sliding_attention": windowedAttention,

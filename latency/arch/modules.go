@@ -180,8 +180,8 @@ func (m *moduleFormats) assignByName(name string, f precision.Format) bool {
 }
 
 // assignIfPresent assigns f to a module in one layer, when the name does not show whether that layer has the module.
-// The order of layers is unknown, apart from the leading dense ones, so other modules count as spread evenly over all
-// layers.
+// The order of layers is unknown, apart from the leading dense ones,
+// so other modules count as spread evenly over all layers.
 func (m *moduleFormats) assignIfPresent(module *weightModule, layer int, f precision.Format) {
 	fraction := 1 / float64(m.depth)
 	onlyInMoELayers := module.component == Experts || module.component == SharedExperts

@@ -71,7 +71,6 @@ func (m *Model) Params() [Components]int64 {
 	return total
 }
 
-// params counts the parameters of one layer.
 func (l *Layer) params(hidden int) [Components]int64 {
 	var n [Components]int64
 	h := int64(hidden)
@@ -94,8 +93,8 @@ func (a *Attention) params(hidden int64) (sharded, latent int64) {
 		return a.latentParams(hidden)
 	}
 
-	// Every projection has the hidden size on one side, so add up the other sides: query and output, then keys and
-	// values.
+	// Every projection has the hidden size on one side, so add up the other sides: query and output,
+	// then keys and values.
 	width := 2*a.Heads*a.HeadDim + a.KVProjections()*a.KVHeads*a.HeadDim
 	width += a.ValueExperts * (a.KVHeads*a.HeadDim + 1) // the 1 is for the value experts' router
 	if a.Gated {

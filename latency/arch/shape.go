@@ -75,7 +75,6 @@ func fullEveryNth(layers, n int, otherKind attentionKind) []attentionKind {
 	return kinds
 }
 
-// buildModel builds and validates the model.
 func (s *modelShape) buildModel() (*Model, error) {
 	m := &Model{
 		Name:            s.name,
@@ -136,7 +135,6 @@ func (a Attention) equal(b Attention) bool {
 	return a == b
 }
 
-// attention returns the attention block of layer i.
 func (s *modelShape) attention(i int) Attention {
 	a := Attention{Heads: s.numHeads, Latent: s.latent, Gated: s.hasAttentionGate}
 	if s.latent == nil {

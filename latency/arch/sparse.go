@@ -153,8 +153,8 @@ func readMistralLarge4(cfg *hfConfig, s *modelShape) {
 	}
 }
 
-// readHy4Flash reads sparse layers with pooled indexer keys, and sliding-window layers with their own
-// head sizes.
+// readHy4Flash reads sparse layers with pooled indexer keys,
+// and sliding-window layers with their own head sizes.
 func readHy4Flash(cfg *hfConfig, s *modelShape) {
 	s.window, s.indexer = cfg.requiredInt("sliding_window"), cfg.readIndexer()
 	s.indexer.Pool = cfg.intOr(s.indexer.Pool, "compressed_indexer_compress_ratio")

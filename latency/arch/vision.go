@@ -66,8 +66,8 @@ type ImageWork struct {
 	Megapixels float64 // after resizing
 	Largest    int     // approximate maximum of tokens per image
 	// Held and Sharded are the bytes of activations that are live during an MLP. Held covers the pixels and four hidden
-	// states, which every GPU holds. Sharded covers the intermediate states, which a sharded encoder splits among its
-	// GPUs.
+	// states, which every GPU holds. Sharded covers the intermediate states,
+	// which a sharded encoder splits among its GPUs.
 	Held, Sharded float64
 }
 
@@ -95,8 +95,8 @@ func (v Vision) Work() ImageWork {
 	}
 }
 
-// visionTypes pairs a prefix of model_type with a vision family. The encoder's model_type is tried first, then the
-// decoder's.
+// visionTypes pairs a prefix of model_type with a vision family.
+// The encoder's model_type is tried first, then the decoder's.
 var visionTypes = [][2]string{
 	{"qwen2_vl", "qwen2_vl"},
 	{"qwen2_5_vl", "qwen2_5_vl"},

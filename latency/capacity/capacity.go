@@ -90,8 +90,8 @@ type Shortage struct {
 	Memory     Breakdown
 	Needs      float64 // bytes on a GPU, with the smallest cache
 
-	// Each of these settings alone makes the model fit, unless it is zero. GPUs is the size of an instance with that
-	// TP.
+	// Each of these settings alone makes the model fit, unless it is zero.
+	// GPUs is the size of an instance with that TP.
 	Utilization float64
 	MaxSeqs     int
 	TP, GPUs    int
@@ -222,7 +222,6 @@ func newShortage(d *work.Deployment, gpu *hardware.GPU, s Settings, memory Break
 	return shortage
 }
 
-// describe returns the message for the shortfall of an instance with numGPUs GPUs.
 func (e *Shortage) describe(numGPUs int) string {
 	count, onEach := "one", ""
 	if numGPUs > 1 {
@@ -371,8 +370,8 @@ func tokenBytes(d *work.Deployment, reservesWindow func(*arch.Attention) bool) f
 	return sum / float64(d.Layout.PP)
 }
 
-// Copies returns how many copies of a token's cache the GPUs of a rank hold together, and whether the cache has latent
-// vectors.
+// Copies returns how many copies of a token's cache the GPUs of a rank hold together,
+// and whether the cache has latent vectors.
 func Copies(d *work.Deployment) (copies float64, latent bool) {
 	noLayer, singleGPU := func(*arch.Attention) bool { return false }, *d
 	singleGPU.Layout.TP = 1

@@ -129,7 +129,6 @@ func dropNoisySlope(line *latency.Front, residuals []Sample) *latency.Front {
 	return line
 }
 
-// ttftError returns the relative error of a TTFT quantile.
 func ttftError(measured, simulated []Request, q float64) float64 {
 	return math.Abs(quantileOf(simulated, ttft, q)/quantileOf(measured, ttft, q) - 1)
 }

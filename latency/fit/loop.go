@@ -179,7 +179,6 @@ func (s *knobSearch) selectKnobs() ([]float64, error) {
 		return nil, errUnidentifiable
 	}
 
-	// Keep only the Jacobian's columns of the selected knobs.
 	activeColumns := make([][]float64, len(s.jacobian))
 	for i := range s.jacobian {
 		for _, k := range s.activeKnobs {

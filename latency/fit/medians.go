@@ -114,7 +114,6 @@ func (l *Loop) observationWeights() []float64 {
 	return l.observationsOf(slices.Repeat([]Medians{weights}, len(l.Measured)))
 }
 
-// loadPointIndices returns the load point of each observation.
 func (l *Loop) loadPointIndices() []int {
 	var indices []int
 	for i := range l.Measured {
@@ -148,8 +147,8 @@ func (s *knobSearch) linearSamples() []Sample {
 
 // solveLinear minimises the squared relative errors of linearised samples, plus a pull of each knob to its prior. The
 // pull grows with the noise, which is the variance of the residuals. So exact measurements move the knobs freely, and
-// noisy measurements move only the knobs with a strong effect. The last weight belongs to the intercept, and is always
-// 1.
+// noisy measurements move only the knobs with a strong effect.
+// The last weight belongs to the intercept, and is always 1.
 func (s *knobSearch) solveLinear(samples []Sample) (weights []float64, noise float64) {
 	var low, high, sampleWeights []float64
 	for i := range samples {

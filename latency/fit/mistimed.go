@@ -47,7 +47,6 @@ func withoutMistimed(log []Logged, predict func(*Logged) float64) (wellTimed, el
 	return wellTimed, elapsed
 }
 
-// totalTimeRatio returns the ratio of predicted to logged time.
 func totalTimeRatio(log []Logged, predict func(*Logged) float64) float64 {
 	predicted, logged := 0.0, 0.0
 	for i := range log {

@@ -44,7 +44,6 @@ func Find(name string) (GPU, error) {
 
 var separatorRemover = strings.NewReplacer(" ", "", "-", "", "_", "")
 
-// normalizeName lowercases a name and strips its vendor prefix and separators.
 func normalizeName(name string) string {
 	name = separatorRemover.Replace(strings.ToLower(name))
 	return strings.TrimPrefix(strings.TrimPrefix(name, "nvidia"), "amd")

@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// portableKernelGPU is the GPU from which Blackwell borrows the laws of expert kernels that were not measured on
-// Blackwell.
+// portableKernelGPU is the GPU from which Blackwell borrows the laws of expert kernels that
+// were not measured on Blackwell.
 const portableKernelGPU = "h200-sxm"
 
 // Experts returns the law of the named expert kernel, such as triton; "" selects the default kernel. A kernel without a

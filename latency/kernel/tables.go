@@ -104,7 +104,6 @@ func readLaws(file string, text []byte) ([]lawRow, error) {
 	return rows, t.Err()
 }
 
-// readMessages reads the rows of messages.csv.
 func readMessages(file string, text []byte) ([]messageRow, error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {

@@ -233,7 +233,6 @@ func cacheFormat(name, backend string, d *work.Deployment, gpu *hardware.GPU) (p
 	return f, err
 }
 
-// widenToFP32 changes the bf16 weights and cache of a deployment to fp32.
 func widenToFP32(d *work.Deployment) {
 	for c, f := range d.Weights {
 		if f == precision.BF16 {

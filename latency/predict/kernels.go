@@ -55,7 +55,6 @@ func applyCurrentSGLang(s latency.Settings, d latency.Deployment, setup *rooflin
 	}
 }
 
-// promptGraphTokens returns [roofline.Setup.PromptGraphTokens].
 func promptGraphTokens(s latency.Settings, d latency.Deployment, setup *roofline.Setup) *int {
 	defaults := findServerDefaults(d)
 	breakable := defaults != nil && defaults.hasBreakableGraphs && setup.Engine.Name == "sglang"

@@ -11,8 +11,8 @@ import (
 )
 
 // These are the minor versions of vLLM in which its memory reserves change. fusesSince and countsGraphsSince are fitted
-// to start-up logs: vLLM estimates the memory of CUDA graphs by default from 0.21, but most logs up to 0.28 show no
-// estimate.
+// to start-up logs: vLLM estimates the memory of CUDA graphs by default from 0.21,
+// but most logs up to 0.28 show no estimate.
 const (
 	fusesSince           = 17
 	countsGraphsSince    = 29

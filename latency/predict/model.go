@@ -36,8 +36,8 @@ func ModelAs(name, family string) (*arch.Model, error) {
 	if info, err := input.Stat(name); err == nil && info.IsDir() {
 		config := filepath.Join(name, "config.json")
 
-		// For a kind of model that is not covered, such as GGUF, the catalogue's error says more than a missing
-		// config.json.
+		// For a kind of model that is not covered, such as GGUF,
+		// the catalogue's error says more than a missing config.json.
 		if _, err := input.Stat(config); err != nil && modelname.NotCovered(name) != "" {
 			return arch.Find(name)
 		}
@@ -94,8 +94,8 @@ func lookUpModel(name string) (*arch.Model, error) {
 		return m, err
 	}
 
-	// A name that is not a Hugging Face id may be a local copy of an added repository, if exactly one has that base
-	// name.
+	// A name that is not a Hugging Face id may be a local copy of an added repository,
+	// if exactly one has that base name.
 	isCopy := func(m *arch.Model) bool {
 		return !hub.IsID(name) &&
 			checkpoint.ID(m) != "" &&

@@ -63,7 +63,6 @@ func (l *InLoop) Knobs() []fit.Knob {
 	return knobs
 }
 
-// factors converts knob values to group factors.
 func (l *InLoop) factors(values []float64) roofline.Factors {
 	f := l.setup.Factors
 	for i, g := range knobGroups {

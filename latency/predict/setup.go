@@ -99,8 +99,8 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	return built, placeExperts(built, s.Experts, gpu.Host)
 }
 
-// validateCheckpointSize rejects a checkpoint size that is impossible for the model, such as one given in GB instead of
-// bytes.
+// validateCheckpointSize rejects a checkpoint size that is impossible for the model,
+// such as one given in GB instead of bytes.
 func validateCheckpointSize(m *arch.Model, s latency.Settings) error {
 	size := cmp.Or(s.CheckpointBytes, m.CheckpointBytes)
 	if size == 0 {
@@ -115,7 +115,6 @@ func validateCheckpointSize(m *arch.Model, s latency.Settings) error {
 	return nil
 }
 
-// withServerFlags returns the model as the server's flags change it.
 func withServerFlags(m *arch.Model, s latency.Settings) *arch.Model {
 	if s.Positions == 0 && !s.TextOnly && s.CheckpointBytes == 0 && s.StateCache == "" {
 		return m
@@ -162,7 +161,6 @@ var routingsByName = map[string]work.Routing{
 	"uniform":  work.Uniform,
 }
 
-// parallelLayout combines the parallelism settings of s and d.
 func parallelLayout(s latency.Settings, d latency.Deployment) work.Layout {
 	l := work.Layout{
 		TP:       d.TensorParallel,

@@ -69,7 +69,6 @@ func (ops *Operators) Op(o *work.Op) (ms float64, origin latency.Provenance, ok 
 	return 0, 0, false
 }
 
-// sumOfPartsMs sums the measured parts of an operator.
 func (ops *Operators) sumOfPartsMs(o *work.Op) (ms float64, origin latency.Provenance, ok bool) {
 	countsByPart, known := partsByOperator[o.Name]
 	if !known {

@@ -91,7 +91,6 @@ func newOperators(d *work.Deployment, g *hardware.GPU) *Operators {
 	}
 }
 
-// readTable reads a table in any of the given formats.
 func (ops *Operators) readTable(file string, r io.Reader, formats []tableFormat) error {
 	t, err := table.Read(file, r)
 	if err != nil {
@@ -164,7 +163,6 @@ func (ops *Operators) peakUs(part string, size float64) float64 {
 	return 0
 }
 
-// addAttention adds the attention of a pass.
 func addAttention(ops *Operators, r *table.Row) {
 	if ops.attentionTable == nil {
 		ops.attentionTable = NewTable(Quadratic, Linear, Linear, Linear)
@@ -228,7 +226,6 @@ func (ops *Operators) attentionPeakUs(point []float64) float64 {
 	return us
 }
 
-// addExperts adds an expert layer.
 func addExperts(ops *Operators, r *table.Row) {
 	if ops.expertTable == nil {
 		ops.expertTable = NewTable(Linear, Linear)

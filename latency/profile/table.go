@@ -71,7 +71,6 @@ func (t *Table) At(point []float64) (time float64, origin latency.Provenance, ok
 	return time, q.provenance, ok
 }
 
-// tableQuery is the state of one lookup.
 type tableQuery struct {
 	table      *Table
 	point      []float64

@@ -206,8 +206,8 @@ func (a *attentionCost) ms(s *work.Sums) float64 {
 }
 
 // decodeMs returns the time of the decode kernel for the given (query, key) pairs and keys. longest is the number of
-// keys in the longest sequence. reads exceeds keys if the kernel reads some keys more than once. The contexts in s are
-// ignored.
+// keys in the longest sequence. reads exceeds keys if the kernel reads some keys more than once.
+// The contexts in s are ignored.
 func (a *attentionCost) decodeMs(s *work.Sums, pairs, keys, reads, longest float64) float64 {
 	r := &a.decode
 	flops, bytes := r.PairFLOPs*pairs, r.bytes(reads, s.DecodeNew)

@@ -116,7 +116,6 @@ func (d *draftModel) shapedMs(s *passShape, p *latency.Pass) float64 {
 		float64((d.numDraftTokens-1)*d.stepDuration(&later.step, laterMs).DecodeMs)
 }
 
-// addTo adds the drafting time to parts.
 func (d *draftModel) addTo(parts *Parts, p *latency.Pass) {
 	if d.draftsBlock {
 		block := d.blockPass(p)

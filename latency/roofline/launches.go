@@ -15,8 +15,8 @@ func (m *Model) launchMs(st *stepState) float64 {
 	}
 	ms := m.engine.LaunchMs * m.launchLayers
 	if f := m.factors[Launches]; !st.hasPrompts && st.maxRankTokens <= m.presetGraphTokens && f > 0 {
-		// Cancel the calibration factor. It was fitted to prompts, because the measured servers ran such decodes in
-		// graphs.
+		// Cancel the calibration factor. It was fitted to prompts,
+		// because the measured servers ran such decodes in graphs.
 		return ms / f
 	}
 	return ms

@@ -61,7 +61,6 @@ func Unit() Factors {
 	return f
 }
 
-// scaledBy multiplies each group by its factor.
 func (p *Parts) scaledBy(f *Factors) Parts {
 	var scaled Parts
 	for g := range p {

@@ -75,7 +75,6 @@ func (m *Model) speedOfLightMs(o *work.Op) float64 {
 	return float64(o.Times) * max(compute, memory)
 }
 
-// groupByClass is the group of each class of attention.
 var groupByClass = [work.Classes]Group{
 	work.ContextAttention: Context,
 	work.LatentContext:    LatentContext,

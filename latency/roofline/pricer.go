@@ -25,7 +25,6 @@ func sizeOf(p *latency.Pass) rankSize {
 	return rankSize{p.DecodeSeqs, p.DecodeNew, p.Logits(), p.Padded}
 }
 
-// busyRank is a rank that has work in a step.
 type busyRank struct {
 	rank          int
 	fixedMs       float64    // as part of the step

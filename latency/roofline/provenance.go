@@ -65,7 +65,6 @@ func (m *Model) borrowedPart() *Model {
 	return &part
 }
 
-// lawSource returns whether the law of an operator is borrowed, and where it is from.
 func (m *Model) lawSource(o *work.Op) (borrowed bool, source string) {
 	if o.Class.Communicates() {
 		law := m.collectiveLaw(o)

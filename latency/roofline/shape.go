@@ -109,7 +109,6 @@ func (m *Model) onlyFullAttention() bool {
 	return m.measuredTables == nil
 }
 
-// shapedAttentionMs is [Model.attentionMs] for a pass of shape s.
 func (m *Model) shapedAttentionMs(s *passShape, p *latency.Pass) (ms float64) {
 	if s.absorbMs == nil || p.DecodeLongest == 0 {
 		return m.passAttentionMs(p)
@@ -127,7 +126,6 @@ func (m *Model) passAttentionMs(p *latency.Pass) float64 {
 	return m.attentionMs(&sums)
 }
 
-// shapedCost is [Model.Cost] for a pass of shape s.
 func (m *Model) shapedCost(s *passShape, p *latency.Pass) latency.Duration {
 	return m.stepDuration(&s.step, s.fixedMs+m.shapedAttentionMs(s, p)+m.drafter.shapedMs(s, p))
 }

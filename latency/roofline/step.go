@@ -36,7 +36,6 @@ func (m *Model) uniformStep(p *latency.Pass) stepState {
 	return st
 }
 
-// newStep returns the step of the given ranks.
 func (m *Model) newStep(ranks []latency.Pass) stepState {
 	st := stepState{usesFullGraph: true}
 	minTokens := int64(math.MaxInt64)
@@ -142,8 +141,8 @@ func (st *stepState) tokensPerRank() (prefill, decode float64) {
 	return float64(st.prefillTokens) / n, float64(st.decodeTokens) / n
 }
 
-// stepExpertMs returns the time of the expert layers, which run once for each batch, over the tokens of
-// all ranks.
+// stepExpertMs returns the time of the expert layers, which run once for each batch,
+// over the tokens of all ranks.
 func (m *Model) stepExpertMs(st *stepState) float64 {
 	switch {
 	case m.expertCost == nil || st.prefillTokens+st.decodeTokens == 0:

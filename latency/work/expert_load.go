@@ -88,7 +88,6 @@ func (t *selectionTable) appendMissFactors(dst [][]float64, tokens int64) [][]fl
 	return dst
 }
 
-// powProbability returns the probability p to the power of n.
 func powProbability(p float64, n int64) float64 {
 	result := 1.0
 	for ; n > 0; n, p = n>>1, float64(p*p) {

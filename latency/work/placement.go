@@ -76,7 +76,6 @@ func balanceExperts(weights []float64, ranks, redundant int) [][]int {
 	return expertsByRank
 }
 
-// expertReplica is one copy of an expert.
 type expertReplica struct {
 	expert        int32 // index across all layers
 	rank          int32

@@ -53,7 +53,6 @@ var distinctCache struct {
 	byParams map[[3]float64]*distinctTable
 }
 
-// cachedDistinctTable is [newDistinctTable] with a small cache.
 func cachedDistinctTable(experts, topK int, skew float64) *distinctTable {
 	const maxEntries = 64
 	distinctCache.Lock()

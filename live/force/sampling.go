@@ -143,8 +143,8 @@ func (s *Sampling) maxTokens(fallback int) int {
 	return fallback
 }
 
-// forcedRefusalReason describes the first parameter that conflicts with forcing the tokens or the length, or returns
-// "".
+// forcedRefusalReason describes the first parameter that conflicts with forcing the tokens or the length,
+// or returns "".
 func (s *Sampling) forcedRefusalReason() string {
 	for _, name := range s.names {
 		value := s.values[name]
@@ -221,7 +221,6 @@ func isNumeric(name string, value json.RawMessage) bool {
 	return !strings.ContainsRune(string(value), '"')
 }
 
-// excerpt truncates a value for an error message.
 func excerpt(value json.RawMessage) string {
 	const maxBytes = 60
 	if len(value) > maxBytes {

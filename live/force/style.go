@@ -142,7 +142,6 @@ func (w *requestWriter) nameOf(parameter string) string {
 	return parameter
 }
 
-// writeOptional writes an optional field, unless it is omitted.
 func (w *requestWriter) writeOptional(o *jsonObject, field, value string) {
 	name := w.nameOf(field)
 	if name == "" || (w.omittedFields != "" && slices.Contains(w.Omitted(), field)) {

@@ -17,7 +17,6 @@ type expertTable struct {
 	ids   []int16
 }
 
-// offset returns the index of the first expert for a position and layer.
 func (t *expertTable) offset(position, layer int) int {
 	return (position*t.shape[1] + layer) * t.shape[2]
 }

@@ -66,7 +66,6 @@ func (n *Network) Dial(ctx context.Context, _, address string) (net.Conn, error)
 	}
 }
 
-// memoryListener is an in-memory [net.Listener].
 type memoryListener struct {
 	host        string
 	connections chan net.Conn

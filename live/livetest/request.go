@@ -63,7 +63,6 @@ type job struct {
 	finishReason  string
 }
 
-// apiError is an error response.
 type apiError struct {
 	status int
 	text   string

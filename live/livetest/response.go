@@ -9,7 +9,6 @@ import (
 	"time"
 )
 
-// responseBuilder builds the JSON response of a job.
 type responseBuilder struct {
 	server                  *Server
 	job                     *job

@@ -24,7 +24,6 @@ var (
 	trialOutput = []uint32{31, 22, 27}
 )
 
-// mustFindMode returns the forcing mode that a constant of package force names.
 func mustFindMode(name string) force.Mode {
 	m, err := force.Find(name)
 	if err != nil {
@@ -128,8 +127,8 @@ func (c *Capabilities) modeForEndpoint(modeName string, e *dialect.Endpoint) for
 	return m
 }
 
-// trialProgress ranks failed trials by how far they got: a missing route is lowest, then a refusal, then a wrong
-// answer.
+// trialProgress ranks failed trials by how far they got: a missing route is lowest, then a refusal,
+// then a wrong answer.
 func trialProgress(answer *wire.Answer) int {
 	switch {
 	case answer.Failure == nil:
@@ -193,8 +192,8 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 // textTrialTokens is the number of ids in the prompt of a text trial, enough to tell how the server tokenizes the text.
 const textTrialTokens = 64
 
-// tryMode sends a short call in mode m. If the response has fields that only one kind of server sends, that identifies
-// the server.
+// tryMode sends a short call in mode m. If the response has fields that only one kind of server sends,
+// that identifies the server.
 func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Way, *wire.Answer) {
 	call := p.newTrialCall(c.Model, trialPrompt, trialOutput)
 	if force.StyleOf(m).Text != nil {

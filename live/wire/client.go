@@ -74,7 +74,6 @@ func NewClient(o Options) *Client {
 // noRedirect refuses redirects, so that only the named server is measured and receives the credentials.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// redirectTarget returns the Location of a redirect, or "".
 func redirectTarget(r *http.Response) string {
 	if r.StatusCode/100 != 3 {
 		return ""

@@ -24,7 +24,6 @@ func jsonError(err error) error {
 	return typeMismatchError(typeErr.Field, typeErr.Value, jsonfield.ValidValues(typeErr.Type))
 }
 
-// prefixFieldPath prefixes the field path of a type error with member.
 func prefixFieldPath(member string, err error) error {
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		typeErr.Field = strings.TrimSuffix(member+"."+typeErr.Field, ".")

@@ -17,8 +17,8 @@ type llamaCompletion struct {
 const maxOmittedIDs = 1 << 12
 
 // addCompletion turns llama.cpp's members into an OpenAI choice, so that the rest of the package reads both alike.
-// numEarlierIDs counts the ids of earlier chunks. A stream omits each id that ends inside a character, and −1 takes its
-// place.
+// numEarlierIDs counts the ids of earlier chunks.
+// A stream omits each id that ends inside a character, and −1 takes its place.
 func (m *message) addCompletion(numEarlierIDs int) error {
 	native := &m.completion
 	if native.outputTokens <= 0 || len(m.Choices) > 0 {

@@ -29,7 +29,6 @@ type message struct {
 	completion llamaCompletion
 }
 
-// choice is one element of a message's choices.
 type choice struct {
 	Index         int64
 	TokenIDs      []int32

@@ -54,8 +54,8 @@ func (a *Answer) addNativeFields(reply *dialect.Reply, hasNoChoices bool, atMs f
 func (a *Answer) addLastIDs(list string, n int, atMs float64) error {
 	list = strings.Trim(list, "[] \t\r\n")
 
-	// Step back over up to n ids. Afterwards, comma is the offset of the comma before them, or −1 if they begin the
-	// list.
+	// Step back over up to n ids. Afterwards, comma is the offset of the comma before them,
+	// or −1 if they begin the list.
 	comma, numIDs := len(list), 0
 	for ; numIDs < n && comma > 0; numIDs++ {
 		comma = strings.LastIndexByte(list[:comma], ',')

@@ -64,8 +64,8 @@ type keyInterval struct {
 	lo, hi  uint64
 	queries []rankQuery
 
-	// A pass counts the interval's samples in bins of 1<<shift keys each. If bins is nil, it gathers them in samples
-	// instead.
+	// A pass counts the interval's samples in bins of 1<<shift keys each.
+	// If bins is nil, it gathers them in samples instead.
 	bins    []bin
 	shift   uint8
 	samples []weightedSample
@@ -110,8 +110,8 @@ func (s *radixSelection) scan(pending []keyInterval) error {
 				continue
 			}
 
-			// The value is in no interval. Skip it, together with the following values that lie between the same two
-			// intervals.
+			// The value is in no interval. Skip it, together with the following values that lie
+			// between the same two intervals.
 			lo, hi := uint64(0), uint64(math.MaxUint64)
 			if i > 0 {
 				lo = pending[i-1].hi + 1
@@ -144,8 +144,8 @@ func countLeading(values []float64, lo, hi uint64) int {
 	return len(values)
 }
 
-// consume counts or gathers a prefix of values that lies in the interval, and returns its length. values[0] must lie in
-// the interval.
+// consume counts or gathers a prefix of values that lies in the interval, and returns its length.
+// values[0] must lie in the interval.
 func (iv *keyInterval) consume(values []float64, weight int64) (n int) {
 	if iv.bins == nil {
 		n = countLeading(values, iv.lo, iv.hi)
@@ -181,8 +181,8 @@ func (iv *keyInterval) binKeys(bin uint64) (lo, hi uint64) {
 }
 
 // narrow answers the queries of the intervals whose samples were gathered. For the counted intervals, it returns the
-// bins that hold a wanted rank as the intervals of the next pass. That pass gathers at most s.maxGathered samples in
-// total.
+// bins that hold a wanted rank as the intervals of the next pass.
+// That pass gathers at most s.maxGathered samples in total.
 func (s *radixSelection) narrow(scanned []keyInterval) (pending []keyInterval) {
 	room := s.maxGathered
 	s.bitsPerPass = min(s.bitsPerPass, laterBinBits)
@@ -203,8 +203,8 @@ func (s *radixSelection) narrow(scanned []keyInterval) (pending []keyInterval) {
 				continue
 			}
 
-			// A bin of a single key (shift 0) needs no further pass. Other bins are gathered if small, or else counted
-			// again.
+			// A bin of a single key (shift 0) needs no further pass.
+			// Other bins are gathered if small, or else counted again.
 			sub := keyInterval{queries: inBin}
 			sub.lo, sub.hi = iv.binKeys(uint64(i))
 			gathers := iv.shift > 0 && b.samples <= min(room, s.maxGathered/8)
@@ -237,7 +237,6 @@ func (s *radixSelection) resolveRanks(samples []weightedSample, queries []rankQu
 	}
 }
 
-// visitValues calls visit for the samples of all columns.
 func (s *radixSelection) visitValues(visit func(values []float64, weight int64)) error {
 	for _, c := range s.columns {
 		if err := c.visitValues(&s.buffer, visit); err != nil {

@@ -56,7 +56,6 @@ func writeItems[T float64 | weightRun](s *Spill, items []T) (offset int64, err e
 	return offset, nil
 }
 
-// readItems fills items from the file at offset.
 func readItems[T float64 | weightRun](s *Spill, offset int64, items []T) error {
 	if _, err := s.file.ReadAt(rawBytes(items), offset); err != nil {
 		return usererr.New("%w, because it cannot be read back (%w)", ErrStorage, err)

@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// classQueue is the queue of one traffic class.
 type classQueue struct {
 	routing.Class
 	quantum   int64   // tokens that each turn adds to the deficit
@@ -48,8 +47,8 @@ func newClasses(s *routing.KVSettings, batchTokens int) []*classQueue {
 	return classes
 }
 
-// isFull reports whether the class's queue has reached one of its limits, which are per rank, and so rejects an
-// arrival.
+// isFull reports whether the class's queue has reached one of its limits, which are per rank,
+// and so rejects an arrival.
 func (c *classQueue) isFull(numRanks int) bool {
 	reached := func(limit *int, n int64) bool {
 		return limit != nil && n >= int64(*limit)*int64(numRanks)

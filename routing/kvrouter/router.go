@@ -46,8 +46,8 @@ func init() {
 }
 
 // router is the placement of kv_router. It owns a record of each request from Place until its end, and tracks the load
-// on each rank. A request is either in the queue or placed on one rank, and a rank's load is the sum of its requests'
-// loads.
+// on each rank. A request is either in the queue or placed on one rank,
+// and a rank's load is the sum of its requests' loads.
 type router struct {
 	routing.KVSettings
 	env routing.Environment
@@ -164,8 +164,8 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 	return routing.Choice{}, true, nil
 }
 
-// newRequest records an arriving request with its overlap on each target. The overlap is not refreshed while the
-// request waits.
+// newRequest records an arriving request with its overlap on each target.
+// The overlap is not refreshed while the request waits.
 func (k *router) newRequest(r *routing.Request, v routing.View) *request {
 	if k.env.BlockSize == 0 {
 		k.env.BlockSize = max(v.BlockSize(), 1)

@@ -7,7 +7,6 @@ import (
 	"strings"
 )
 
-// chatMessage is a message of the chat API.
 type chatMessage struct {
 	Role      string     `json:"role"`
 	Reasoning *string    `json:"reasoning,omitempty"`
@@ -34,7 +33,6 @@ type textPart struct {
 	Text string `json:"text"`
 }
 
-// chatTool is a tool definition in the chat API.
 type chatTool struct {
 	Type     string             `json:"type"`
 	Function functionDefinition `json:"function"`
@@ -47,7 +45,6 @@ type functionDefinition struct {
 	Strict      *bool           `json:"strict,omitempty"`
 }
 
-// union is a field that holds either a string or a list.
 type union[T any] struct {
 	text *string
 	list []T

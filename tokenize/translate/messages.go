@@ -207,7 +207,6 @@ func (r *Messages) chatTools() (list []chatTool, err error) {
 	return list, nil
 }
 
-// withObjectType appends "type":"object" to a schema.
 func withObjectType(schema json.RawMessage, empty bool) json.RawMessage {
 	const typeMember = `"type":"object"}`
 	inner := strings.TrimSuffix(strings.TrimSpace(string(schema)), "}")

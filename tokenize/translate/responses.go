@@ -69,8 +69,8 @@ func (r *Responses) Chat() (*Chat, error) {
 	return newChat(messages, tools, r.Arguments, r.Reasoning.Effort), nil
 }
 
-// merge folds next into m if both are assistant messages and nothing in m would be overwritten. Otherwise it returns
-// false.
+// merge folds next into m if both are assistant messages and nothing in m would be overwritten.
+// Otherwise it returns false.
 func (m *chatMessage) merge(next *chatMessage) bool {
 	switch {
 	case m.Role != "assistant" || next.Role != "assistant":
@@ -125,7 +125,6 @@ func (it *item) toChatMessage() (msg chatMessage, err error) {
 	return msg, err
 }
 
-// toolCallMessage returns an assistant message that calls a tool.
 func toolCallMessage(id, name, arguments string) chatMessage {
 	return chatMessage{Role: "assistant", Calls: []toolCall{{id, "function", functionCall{name, arguments}}}}
 }

@@ -76,7 +76,6 @@ func decodeIDs(data []byte, dtype string) ([]uint16, error) {
 	return ids, nil
 }
 
-// splitNPY separates the header from the data.
 func splitNPY(file []byte) (header, data []byte, err error) {
 	rest, ok := bytes.CutPrefix(file, []byte(npyMagic))
 	if !ok || len(rest) < 4 {

@@ -95,7 +95,6 @@ func (t *Table) Fill(src *Table, offset, upTo int) error {
 	return nil
 }
 
-// checkSameShape checks that t and u have the same layer count and top-k.
 func (t *Table) checkSameShape(u *Table) error {
 	if t.Layers != u.Layers || t.TopK != u.TopK {
 		return fmt.Errorf("a table has %d layers × %d experts, but an earlier one has %d × %d",

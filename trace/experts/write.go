@@ -154,7 +154,6 @@ func (w *Writer) writeFile() error {
 	return os.Rename(out.Name(), w.path)
 }
 
-// copyTo writes the whole file to out.
 func (w *Writer) copyTo(out *os.File) error {
 	head, err := w.header()
 	if err != nil {
@@ -184,7 +183,6 @@ func (w *Writer) header() (string, error) {
 	return string(binary.LittleEndian.AppendUint64(nil, uint64(len(text)+len(pad)))) + string(text) + pad, nil
 }
 
-// pack copies src to dst, optionally compressing it.
 func pack(dst io.Writer, src io.Reader, compress bool) error {
 	if !compress {
 		_, err := io.Copy(dst, src)

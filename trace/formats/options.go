@@ -47,7 +47,6 @@ func (o Options) forReader() readerkit.Options {
 // TimeUnits lists the values of [Options.TimeUnit].
 func TimeUnits() []string { return []string{"s", "ms", "us", "ns"} }
 
-// forLog returns the options of a request log.
 func (o Options) forLog() sheet.Options {
 	return sheet.Options{
 		Sharing:      withoutAuto(o.Sharing),

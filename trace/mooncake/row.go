@@ -231,8 +231,8 @@ func (r *reader) parseExtraField(name string, request *row) {
 	}
 }
 
-// countOrUnread parses value as a count. Other tools put lists and names in such fields; it notes those as unread and
-// returns 0.
+// countOrUnread parses value as a count. Other tools put lists and names in such fields;
+// it notes those as unread and returns 0.
 func (r *reader) countOrUnread(name string, value []byte) int32 {
 	n, err := strconv.ParseUint(string(bytes.TrimSuffix(value, []byte(".0"))), 10, 31)
 	if err != nil {

@@ -42,7 +42,6 @@ func (e badRowsError) firstRows(numRows int) *usererr.Error {
 	return message.Remedy("Correct or remove these rows.")
 }
 
-// withRemedy returns err, as a [badRowsError] if it lists bad rows.
 func withRemedy(err error) error {
 	if refusal, ok := errors.AsType[*trace.Refusal](err); ok {
 		return badRowsError{refusal}

@@ -49,8 +49,8 @@ func (f *logFormat) zeroMs(file *fileLayout) float64 {
 // stepMs returns the step, a second or a minute, to which a coarse clock has truncated the times. It returns 0 if rows
 // with equal times seem to have really arrived together. A clock counts as coarse if enough consecutive ticks have
 // rows, and at least a tenth of the rows have the time of the row before. Ticks with equal numbers of rows count as
-// deliberate bursts, except on a wall clock that is written in whole seconds (inSeconds), where they may be a steady
-// rate.
+// deliberate bursts, except on a wall clock that is written in whole seconds (inSeconds),
+// where they may be a steady rate.
 func (t tickCounts) stepMs(inSeconds bool) float64 {
 	const minSecondTicks, minMinuteTicks = 10, 2 // ticks with rows that directly follow another such tick
 	times := slices.Sorted(maps.Keys(t))

@@ -324,7 +324,6 @@ func (c *columnSet) roleColumnName(role columnRole) string {
 	return human.Printable(c.Names[c.roleColumn(role)])
 }
 
-// nameList formats the column names for a message.
 func (c *columnSet) nameList() string { return c.joinNames(string(c.Separator)) }
 
 func (c *columnSet) joinNames(separator string) string {

@@ -61,8 +61,8 @@ func inputField(key string) usage.Field {
 }
 
 // usageField returns the provider's field that a column of cached, reasoning or total tokens is named after. The
-// default is OpenAI's field, unless the name is from a provider that counts these tokens separately from the prompt or
-// the output.
+// default is OpenAI's field, unless the name is from a provider that counts these tokens separately
+// from the prompt or the output.
 func usageField(m columnMeaning, key string) usage.Field {
 	isSeparate := strings.Contains(key, "cachereadinput") ||
 		strings.Contains(key, "cachecreationinput") ||
@@ -84,8 +84,8 @@ func usageField(m columnMeaning, key string) usage.Field {
 	return usage.FieldAt("total_tokens")
 }
 
-// readCounts reads a row's token counts. If both the input and the output cell are null, hasCounts is false and the
-// counts stay 0.
+// readCounts reads a row's token counts. If both the input and the output cell are null,
+// hasCounts is false and the counts stay 0.
 func (r *rowReader) readCounts(file *fileLayout, row *logRow) (hasCounts bool, err error) {
 	row.cachedTokens = -1
 	inputColumn, outputColumn := file.nonEmptyColumn(roleInput, r.cells), file.nonEmptyColumn(roleOutput, r.cells)

@@ -163,8 +163,8 @@ func (f *fileLayout) noteTimeGuesses(report *trace.Report, isUnitKnown bool) {
 }
 
 // plausibleSeconds reports whether times that were read as seconds can hardly be in another unit. The rate must be
-// plausible in seconds. Read as milliseconds, it must be at least 500 requests per second, or 100 if the last time has
-// a fraction.
+// plausible in seconds. Read as milliseconds, it must be at least 500 requests per second,
+// or 100 if the last time has a fraction.
 func plausibleSeconds(r *trace.Report) bool {
 	gapMs, maxGapMs := (r.LastMs-r.FirstMs)/float64(r.Tasks-r.Untimed-1), 2e3
 	if math.Mod(r.LastMs, 1000) != 0 {

@@ -14,12 +14,12 @@ import (
 
 // Many logs stamp a request when it ends. Its arrival is then that time less its latency.
 
-// endNames are the keys of the timestamps that nginx (ngx_http_log_module) and Vertex AI write when the answer has
-// ended.
+// endNames are the keys of the timestamps that nginx (ngx_http_log_module) and Vertex AI write
+// when the answer has ended.
 var endNames = columnKeys(`time_local time_iso8601 msec logging_time`)
 
-// requestTimePattern matches nginx's $request_time, which is a duration. Other logs have their arrivals under that
-// name.
+// requestTimePattern matches nginx's $request_time, which is a duration.
+// Other logs have their arrivals under that name.
 var requestTimePattern = regexp.MustCompile(`^requesttime(in)?(s|sec|seconds|ms)?$`)
 
 // isEndTimeKey reports whether a column's key says that it holds the ends of the requests.
@@ -39,8 +39,8 @@ func (c *columnSet) isWallClock(cell string, column int) bool {
 }
 
 // findElapsed returns the column request_time if it holds durations, or else -1. The column holds durations if another
-// column has wall-clock times, and its own values are neither wall-clock times nor numbers that count up from the start
-// of the log.
+// column has wall-clock times, and its own values are neither wall-clock times nor numbers that
+// count up from the start of the log.
 func (c *columnSet) findElapsed(head []byte) int {
 	column := slices.IndexFunc(c.Keys, requestTimePattern.MatchString)
 	if column < 0 || !c.options.fillsGaps() || sameName(c.Names[column], c.options.Columns.Time) {

@@ -15,8 +15,8 @@ type exporterSpec struct {
 	name string
 	// signatures identify the exporter: a file must have all keys of one list. Each list begins with a top-level field.
 	signatures [][]string
-	// columns lists the exporter's columns by the keys of [Columns], "kind" and "status", best first. They win over the
-	// generic names.
+	// columns lists the exporter's columns by the keys of [Columns], "kind" and "status", best first.
+	// They win over the generic names.
 	columns map[string][]string
 	// misleadingKeys matches columns that have a generic name, but mean something else in this export.
 	misleadingKeys *regexp.Regexp
@@ -220,7 +220,6 @@ func matchesKey(pattern *regexp.Regexp, key string) bool {
 	return pattern != nil && pattern.MatchString(key)
 }
 
-// knowsKey reports whether a key is in e.columns or matches e.partKeys.
 func (e *exporterSpec) knowsKey(key string) bool {
 	for _, keys := range e.columns {
 		if slices.Contains(keys, key) {

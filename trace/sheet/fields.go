@@ -51,8 +51,8 @@ type rowSplitter struct {
 	textBufs [maxJSONDepth + 1][]byte
 }
 
-// splitRow returns a cell for each column, or no cells for a line that is not a data row. The cells are valid until the
-// next call.
+// splitRow returns a cell for each column, or no cells for a line that is not a data row.
+// The cells are valid until the next call.
 func (c *columnSet) splitRow(row []byte, state *rowSplitter) ([]string, *table.Mismatch) {
 	if c.jsonRoot == nil {
 		var mismatch *table.Mismatch
@@ -94,8 +94,8 @@ func (c *columnSet) appendDerivedCells(state *rowSplitter) {
 	}
 }
 
-// readObject reads the members of the next object into state.cells. inText is set if the object is embedded in a cell
-// or a string.
+// readObject reads the members of the next object into state.cells.
+// inText is set if the object is embedded in a cell or a string.
 func (c *columnSet) readObject(scanner *jsonrow.Scanner, parent *jsonField, inText bool, state *rowSplitter) {
 	for scanner.Open(); ; {
 		key, ok := scanner.Key()

@@ -58,8 +58,8 @@ func (h *firstHits) isUnreported(session string) bool {
 }
 
 // systemPromptTokens estimates the length of the system prompt: the longest first hit that at least ten sessions, and
-// at least a twentieth of all sessions, have in common. If no hit is that common, it returns the shortest first hit
-// above 0.
+// at least a twentieth of all sessions, have in common.
+// If no hit is that common, it returns the shortest first hit above 0.
 func (h *firstHits) systemPromptTokens() int32 {
 	// Count the sessions by their first hit in whole blocks. A row without a session counts as one session.
 	sessionsByHit, numSessions := map[int32]int{}, len(h.bySession)

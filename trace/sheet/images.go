@@ -14,7 +14,6 @@ import (
 var imageNamespace = regexp.MustCompile(`^(` + exporterPrefixes +
 	`|usageobject|usagedetails|(prompt|input)(tokens?details)?)*$`)
 
-// rowImages holds what a row says of its images.
 type rowImages struct {
 	count, tokens int32
 	addedToPrompt bool   // the tokens exceeded the prompt, and were added to it

@@ -71,8 +71,8 @@ type logStats struct {
 	cachedTokens                                             int64
 }
 
-// manyTraces is the number of distinct trace ids from which a session id on all rows no longer counts as a
-// conversation.
+// manyTraces is the number of distinct trace ids from which a session id on all rows no
+// longer counts as a conversation.
 const manyTraces = 3
 
 func newLogStats() logStats {

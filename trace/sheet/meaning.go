@@ -255,8 +255,8 @@ func isTrue(cell string) bool {
 		slices.Contains([]string{"true", "t", "yes", "1", "hit"}, strings.ToLower(table.NormalizeBool(cell)))
 }
 
-// addNote adds a note to the report once. Unless noteList is nil, it also adds the note to that list, such as
-// report.Minor.
+// addNote adds a note to the report once. Unless noteList is nil,
+// it also adds the note to that list, such as report.Minor.
 func addNote(report *trace.Report, noteList *[]string, note string) {
 	if slices.Contains(report.Notes, note) {
 		return

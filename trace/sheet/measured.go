@@ -399,7 +399,6 @@ func (r *logRow) attachResult(n *trace.Node, isTimed bool, slab *trace.Slab) {
 	n.Details.Recorded = recorded
 }
 
-// usedColumns returns the columns of the measures that are read.
 func (m *measureColumns) usedColumns() (columns []int) {
 	if m == nil {
 		return nil

@@ -18,8 +18,8 @@ import (
 // nonGenerationPattern matches the methods, paths and call types of the rows that no model answers with tokens.
 var nonGenerationPattern = regexp.MustCompile(`(?i)^(get|head|options|delete)\b|health|metrics|/models/?$|embed|rerank|moderation|mcp|tokenize|count_?tokens|image|audio|speech|transcription`)
 
-// requestLinePattern matches a whole field that holds the method and the path of an HTTP request, as nginx's $request
-// does.
+// requestLinePattern matches a whole field that holds the method and the path of an HTTP request,
+// as nginx's $request does.
 var requestLinePattern = regexp.MustCompile(
 	`(?:^|[^\\]"|[,;\t|] ?)([A-Z]{3,7} \\?/\S*) HTTP\\?/[\d.]+(?:[",;\t|]|\s*$)`)
 

@@ -28,8 +28,8 @@ type firstRows struct {
 	laterInputs     []int32      // the prompt lengths of the other first rows, sorted
 }
 
-// firstRows splits the sessions' first calls into early and later ones. The result is empty if no call continues a
-// session.
+// firstRows splits the sessions' first calls into early and later ones.
+// The result is empty if no call continues a session.
 func (e earlyCalls) firstRows() (rows firstRows) {
 	var gapsMs []float64
 	var addedTokens int64

@@ -92,8 +92,8 @@ func (f *logFormat) findCopies(exports exportsByFile) {
 	for i, export := range files {
 		for _, preferred := range files[:i] {
 			lines := export.commonLines(preferred)
-			// Equal rows under different NAME=VALUE folders are different requests. A file that the user lists twice
-			// counts twice.
+			// Equal rows under different NAME=VALUE folders are different requests.
+			// A file that the user lists twice counts twice.
 			if lines == nil || export.file.Path() == preferred.file.Path() ||
 				fmt.Sprint(f.files[export.file].pathCells) != fmt.Sprint(f.files[preferred.file].pathCells) {
 				continue

@@ -16,8 +16,8 @@ const blockSize = 16
 const maxRecentContexts = 32
 
 // callContext is the prompt and output of a call: the first blocks of an earlier context, and then blocks of its own.
-// Its own blocks all have the same id, so a later prompt can include the output even though the output starts inside a
-// block.
+// Its own blocks all have the same id, so a later prompt can include the output even though the
+// output starts inside a block.
 type callContext struct {
 	parent                   *callContext
 	id                       uint64
@@ -37,7 +37,6 @@ func (c *callContext) blockIDs() []uint64 {
 	return ids
 }
 
-// sessionHistory holds the calls of a session so far.
 type sessionHistory struct {
 	numTurns int32
 	recent   []*callContext // oldest first
@@ -172,8 +171,8 @@ func (b *promptBuilder) fillCall(node *trace.Node, arrivalMs float64) {
 	b.longestContexts = append(b.longestContexts, context)
 }
 
-// addEarlyCall records a call of the log's first ten minutes. The call shares keepTokens with parent, and cached is its
-// logged hit.
+// addEarlyCall records a call of the log's first ten minutes.
+// The call shares keepTokens with parent, and cached is its logged hit.
 func (b *promptBuilder) addEarlyCall(n *trace.Node, parent *callContext, keepTokens, cached int32, arrivalMs float64) {
 	c := earlyCall{offsetMs: arrivalMs - (b.warmFromMs - hitWindowMs), inputTokens: n.InputTokens}
 	c.History = trace.History{

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
-// columnRole is one of the three main things that a column may hold: the arrival, the input tokens or the output
-// tokens.
+// columnRole is one of the three main things that a column may hold: the arrival,
+// the input tokens or the output tokens.
 type columnRole int
 
 const (

@@ -110,8 +110,8 @@ func (s *logStats) limitHits(rules *sharingRules) {
 	rules.madeUpSessions = 100*len(rules.turnsBySession) <= len(s.firstHits.bySession)
 }
 
-// bestSharingSource returns the source of shared prefixes that a log has. hasTurns says that some session has
-// several rows.
+// bestSharingSource returns the source of shared prefixes that a log has.
+// hasTurns says that some session has several rows.
 func (s *logStats) bestSharingSource(o *Options, hasTurns bool, report *trace.Report) string {
 	switch {
 	case o.Plain:

@@ -202,8 +202,8 @@ func (f *logFormat) addFile(in *trace.Input) error {
 }
 
 // open validates all rows on a copy of f. The first pass assumes that the first date is the earliest, that the first
-// rows show all columns, and that no row is a sum or a duplicate. It reads the files again until a pass needs no more
-// corrections.
+// rows show all columns, and that no row is a sum or a duplicate.
+// It reads the files again until a pass needs no more corrections.
 func (f logFormat) open(order table.DateOrder) (trace.Trace, error) {
 	f.dateOrder, f.totalsRows = order, map[trace.Place]bool{}
 	f.spans = spanTree{byID: map[uint64]*spanNode{}}

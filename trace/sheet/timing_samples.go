@@ -17,8 +17,8 @@ import (
 // startTimePattern matches the keys of the time columns whose names say that they hold starts.
 var startTimePattern = regexp.MustCompile(`start|arriv|sen[dt]|submit|receiv|schedul|plan|request`)
 
-// timingSample is the timing of a streaming or non-streaming answer. Its tokens came between firstMs and lastMs after
-// its start.
+// timingSample is the timing of a streaming or non-streaming answer.
+// Its tokens came between firstMs and lastMs after its start.
 type timingSample struct {
 	stampMs, firstMs, lastMs     float64
 	instance                     uint64 // hashed

@@ -46,8 +46,8 @@ func (r *rowReader) trackTornLine(isTorn bool) {
 	}
 }
 
-// dropTornLines marks each file's torn last line, so that the next pass leaves it out. The result is true if it marked
-// a new line.
+// dropTornLines marks each file's torn last line, so that the next pass leaves it out.
+// The result is true if it marked a new line.
 func (f *logFormat) dropTornLines() (found bool) {
 	for _, file := range f.files {
 		if file.tornLineCandidate > 0 && file.hasRows && f.options.fillsGaps() {

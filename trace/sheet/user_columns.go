@@ -40,7 +40,6 @@ type Columns struct {
 // NoColumn, as a name in [Columns], says that a log lacks the property, even if a column has a known name for it.
 const NoColumn = "none"
 
-// columnSetting is a key of [Columns] with its value.
 type columnSetting struct{ key, name string }
 
 func (c Columns) settings() []columnSetting {
@@ -116,7 +115,6 @@ func sameName(name, userName string) bool {
 		(name == userName || (table.Key(userName) != "" && table.Key(name) == table.Key(userName)))
 }
 
-// namesColumn reports whether ClassColumn or a field of Columns names the given column.
 func (o *Options) namesColumn(column string) bool {
 	return sameName(column, o.ClassColumn) ||
 		slices.ContainsFunc(o.Columns.settings(), func(s columnSetting) bool { return sameName(column, s.name) })
@@ -177,8 +175,8 @@ func (c *columnSet) isUserNamed(settingKey string) bool {
 	return named
 }
 
-// validateUserColumns rejects the names that a file lacks. hasAppeared reports whether a name that was not yet seen has
-// turned up.
+// validateUserColumns rejects the names that a file lacks.
+// hasAppeared reports whether a name that was not yet seen has turned up.
 func (f *fileLayout) validateUserColumns(hasAppeared func(name string) bool) error {
 	var problems setting.Problems
 	for _, s := range f.options.Columns.settings() {
@@ -193,7 +191,6 @@ func (f *fileLayout) validateUserColumns(hasAppeared func(name string) bool) err
 	return problems.Err()
 }
 
-// unknownColumnError returns the error for a setting that names a column which the file lacks.
 func (f *fileLayout) unknownColumnError(field, name string) *setting.Error {
 	message := usererr.New("%s names the column %q, which %s does not have",
 		usererr.This, name, f.headerPlace.File.Name()).
@@ -356,5 +353,4 @@ func Unknown(head []byte) (names, lacking []string) {
 	return names, lacking
 }
 
-// meanColumnPattern matches the name of a column that holds a mean.
 var meanColumnPattern = regexp.MustCompile(`(?i)avg|average|mean`)

@@ -53,7 +53,6 @@ func newRateCounter(r *trace.Report) *rateCounter {
 	return c
 }
 
-// add does nothing if c is nil.
 func (c *rateCounter) add(ms float64) {
 	if c != nil {
 		c.counts[int((ms-c.fromMs)/c.windowMs)]++

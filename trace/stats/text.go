@@ -57,7 +57,6 @@ func renderBar(fraction float64, width int) string {
 	return bar
 }
 
-// formatThousands formats an integer with thousands separators.
 func formatThousands(v float64) string {
 	digits := strconv.FormatFloat(v, 'f', 0, 64)
 	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {

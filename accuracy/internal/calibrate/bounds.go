@@ -14,8 +14,8 @@ type factorBound struct {
 	floor, ceiling float64
 }
 
-// addUnmeasuredCells adds a cell for each probe on each GPU, so that bounds also hold where nothing
-// was measured.
+// addUnmeasuredCells adds a cell for each probe on each GPU,
+// so that bounds also hold where nothing was measured.
 func (d *fitData) addUnmeasuredCells() error {
 	for _, engine := range calibratedPresets() {
 		for _, gpu := range hardware.All() {
@@ -39,7 +39,6 @@ func (d *fitData) addUnmeasuredCells() error {
 	return nil
 }
 
-// calibratedPresets lists the engine presets that the calibration applies to.
 func calibratedPresets() (names []string) {
 	for _, e := range roofline.Engines() {
 		if e.GraphTokens > 0 {
@@ -84,8 +83,8 @@ func (f *jointFit) findBounds() {
 }
 
 // A server runs kernels of many shapes, so its mean efficiency stays below the best kernel's. The loss therefore
-// includes a barrier: barrierHeight · exp(−ln(factor / floor) / barrierWidth). A ceiling has the same barrier,
-// mirrored.
+// includes a barrier: barrierHeight · exp(−ln(factor / floor) / barrierWidth).
+// A ceiling has the same barrier, mirrored.
 const barrierHeight, barrierWidth = 3, 0.01
 
 // addBarrier adds the quadratic approximation of the barrier at a floor (sign 1) or a ceiling (sign -1).

@@ -52,7 +52,6 @@ type timeSample struct {
 	Powers          []float64
 }
 
-// fitData is the input of the fit.
 type fitData struct {
 	Cells             []scopeCell
 	Rows              []results.Row
@@ -62,8 +61,8 @@ type fitData struct {
 	heldOutPublishers []string // publishers whose runs are predicted, but never fitted to
 }
 
-// assignToCell returns parts as the times of the cell that has the given scope and the bounds of s. It adds the cell if
-// it is new.
+// assignToCell returns parts as the times of the cell that has the given scope and the bounds of s.
+// It adds the cell if it is new.
 func (d *fitData) assignToCell(s *roofline.Setup, scope calibration.Scope, parts []float64) groupTimes {
 	c := scopeCell{Scope: scope}
 	floors := s.Floors()
@@ -174,8 +173,8 @@ func (d *fitData) addSample(row int, outcome *accuracy.Outcome) {
 	if metric != "" {
 		d.Measured = append(d.Measured, outcome.Deployments...)
 	}
-	// Runs with stages or offloading are not fitted to. They test routers and caches, which are simulated only by
-	// stand-ins.
+	// Runs with stages or offloading are not fitted to.
+	// They test routers and caches, which are simulated only by stand-ins.
 	if outcome.Value.Stage == "" && d.Rows[row].Traits&calibration.Offload == 0 {
 		sample.Sigma = sigmaByMetric[metric] * max(1, slices.Max(sample.Powers))
 	}
@@ -185,7 +184,6 @@ func (d *fitData) addSample(row int, outcome *accuracy.Outcome) {
 	d.Samples = append(d.Samples, sample)
 }
 
-// loadCache reads the simulations from a cache file, if it exists.
 func (d *fitData) loadCache(path string) error {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -30,8 +30,8 @@ func (d *fitData) recordPredictions(fitVariant int, fitOf func(*timeSample) *joi
 	results.RecordRatios(d.Rows, fitVariant, outcomes)
 }
 
-// crossValidateDeployments divides the deployments into numFolds folds, and predicts each fold with a fit to the
-// others.
+// crossValidateDeployments divides the deployments into numFolds folds,
+// and predicts each fold with a fit to the others.
 func (d *fitData) crossValidateDeployments(fullFit *jointFit) {
 	foldByDeployment := map[string]int{}
 	for i := range d.Samples {

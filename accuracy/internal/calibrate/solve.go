@@ -25,7 +25,6 @@ type fitTerm struct {
 	priorWidth, lnFactor float64
 }
 
-// jointFit is the joint fit to some of the samples.
 type jointFit struct {
 	*fitData
 	usedSamples  []*timeSample

@@ -89,8 +89,8 @@ func metricOf(
 
 // closedLoops returns the aggregated servers without a feature under test whose TPOT was measured with three or more
 // numbers of clients. Unlike [candidates], it needs no GPU price, and needs a TTFT only if that is the metric. The
-// table inferencex-amd has to be generated separately, and is left out so that the results do not depend on whether it
-// exists.
+// table inferencex-amd has to be generated separately,
+// and is left out so that the results do not depend on whether it exists.
 func closedLoops(cases []*accuracy.Case, rows []results.Row, metric string) (list []candidate) {
 	rowsByID := indexByID(results.HeldOutRows(rows))
 	loops := map[loadedDeployment]map[int][2]loopTimes{} // by clients: measured and predicted

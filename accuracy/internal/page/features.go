@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// featureNames names the rows of the table of features.
 var featureNames = map[string]string{
 	"agents":          "agents",
 	"kv-routing":      "KV-aware routing",
@@ -50,7 +49,6 @@ func splitScoredRows(rows []*results.Row) (scored, ttfts []*results.Row) {
 	return scored, ttfts
 }
 
-// featureTable formats the errors of the runs with each feature.
 func featureTable(rows []results.Row) string {
 	const header = "| feature | measured values | error as shipped | error, source left out | TTFT as shipped | TTFT, source left out | largest miss as shipped |"
 	return markdownTable(header, groupedLines(rows, featureName, func(group []*results.Row) string {
@@ -103,8 +101,8 @@ func medianCells(rows []*results.Row, ratio func(*results.Row, int) float64) str
 	return fmt.Sprintf("%.0f %% | %.0f %%", median(results.Shipped), median(results.WithoutPublisher))
 }
 
-// directionCells formats two cells: how many pairs have the right direction as shipped, and with the publisher left
-// out.
+// directionCells formats two cells: how many pairs have the right direction as shipped,
+// and with the publisher left out.
 func directionCells(pairs []*results.Row) string {
 	var numRight [results.NumFitVariants]int
 	numClear := 0

@@ -36,7 +36,6 @@ func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (outcomes []acc
 	return outcomes
 }
 
-// summaryRowName names the row of the summary that a value belongs to.
 func summaryRowName(r *results.Row) string {
 	models := map[string]string{calibration.Dense: "dense", calibration.MoE: "MoE"}[r.Kind]
 	name, served := map[string]string{
@@ -74,8 +73,8 @@ func groupedLines(
 	return lines
 }
 
-// errorsOf summarises the relative errors of the rows that have a prediction. A throughput counts as the time of its
-// run.
+// errorsOf summarises the relative errors of the rows that have a prediction.
+// A throughput counts as the time of its run.
 func errorsOf(rows []*results.Row, fitVariant int) fit.Errors {
 	var errors []float64
 	for _, r := range rows {
@@ -99,7 +98,6 @@ func heldOutCells(rows []*results.Row) string {
 		count, cell(results.Shipped), cell(results.WithoutDeployment), cell(results.WithoutPublisher), bias)
 }
 
-// heldOutTable formats the errors of the rows, grouped by nameOf.
 func heldOutTable(rows []results.Row, header string, nameOf func(*results.Row) string) string {
 	return markdownTable("| "+header+" | "+heldOutColumns+" |", groupedLines(rows, nameOf, heldOutCells))
 }

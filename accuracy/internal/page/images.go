@@ -38,8 +38,8 @@ func (m *imageMetric) countNear() int {
 	return len(slices.DeleteFunc(slices.Clone(m.ratios), func(r float64) bool { return max(r, 1/r) > 1.5 }))
 }
 
-// imageMetrics simulates the runs of images/runs.csv that have images. With asText, image tokens are treated as text
-// tokens.
+// imageMetrics simulates the runs of images/runs.csv that have images.
+// With asText, image tokens are treated as text tokens.
 func imageMetrics(asText bool) ([]*imageMetric, error) {
 	path := filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "images", "runs.csv")
 	t, err := readTable(path)
@@ -168,7 +168,6 @@ func imageRequests(r *table.Row, asText bool) trace.Trace {
 	return trace.Of(trace.Header{}, tasks...)
 }
 
-// imageTable formats the errors of the runs with images.
 func imageTable() (string, error) {
 	asText, err := imageMetrics(true)
 	if err != nil {

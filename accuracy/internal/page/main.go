@@ -173,8 +173,8 @@ type generatedFile struct {
 	text []byte
 }
 
-// generateFiles returns the contents of the pages, the plots and the tables of ranges and errors. It writes none of
-// them.
+// generateFiles returns the contents of the pages, the plots and the tables of ranges and errors.
+// It writes none of them.
 func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	cases, err := accuracy.Bundled()
 	if err != nil {

@@ -47,8 +47,8 @@ type plannedStart struct {
 	weightsGiB, cacheGiB, cacheTokens float64
 }
 
-// scoreMemory plans the servers of a folder's startups.csv. With knowsSizes, the plan gets the logged sizes of their
-// checkpoints.
+// scoreMemory plans the servers of a folder's startups.csv.
+// With knowsSizes, the plan gets the logged sizes of their checkpoints.
 func scoreMemory(folder string, knowsSizes bool) (*memoryScore, error) {
 	path := filepath.Join(folder, "startups.csv")
 	t, err := readTable(path)

@@ -66,7 +66,6 @@ func drawPanel(b *bytes.Buffer, engine string, experts bool, outcomes []accuracy
 			axisPosition(o.Value.Value), panelSize-axisPosition(o.Predicted))
 	}
 
-	// Label the axes and the panel.
 	for _, ms := range []float64{1, 10, 100, 1000} {
 		fmt.Fprintf(b, `<text x="%.1f" y="%.1f" text-anchor="middle">%.0f</text>`+"\n",
 			axisPosition(ms), panelSize+14, ms)

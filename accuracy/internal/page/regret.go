@@ -26,7 +26,6 @@ var choices = []deploymentChoice{
 	{name: "GPU, engine, number format and layout", gpu: true, engine: true, format: true},
 }
 
-// fixedParts returns the parts of a deployment that are not chosen.
 func (c deploymentChoice) fixedParts(s servingStack) servingStack {
 	if c.gpu {
 		s.gpu = ""

@@ -32,8 +32,8 @@ func renderTemplate(name string, parts map[string]string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// templateParts returns the first set of generated texts, by their names in the templates. [generateFiles] adds the
-// rest.
+// templateParts returns the first set of generated texts, by their names in the templates.
+// [generateFiles] adds the rest.
 func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]string, error) {
 	report, heldOut := accuracy.Summarize(outcomes), results.HeldOutRows(rows)
 	inRegion, _ := results.SplitByRegion(rows)

@@ -6,7 +6,6 @@ import (
 	"slices"
 )
 
-// publisherValue is a value from one publisher's run.
 type publisherValue struct {
 	publisher string
 	value     float64

@@ -68,8 +68,8 @@ func RangeOf(rows []Row, metric string, class calibration.Class) calibration.Ran
 	anyLayout.Layout = ""
 	anyVendor.Layout, anyVendor.Vendor = "", ""
 
-	// Widen the class by dropping its layout, its vendor and its kind of model. As a last resort, use the runs with
-	// short prompts.
+	// Widen the class by dropping its layout, its vendor and its kind of model.
+	// As a last resort, use the runs with short prompts.
 	for _, c := range []calibration.Class{class, anyLayout, anyVendor, {Long: class.Long}, {}} {
 		ratios, numValues := map[string][]float64{}, 0
 		for i := range rows {
@@ -144,8 +144,8 @@ func ratioRange(byPublisher map[string][]float64, tail float64) (low, high float
 }
 
 // Coverage returns two counts for each publisher: its values of a metric, and how many of them lie in their predicted
-// range. Both the fit and the range are made without that publisher. Thinly measured models get a wider range, and do
-// not count.
+// range. Both the fit and the range are made without that publisher.
+// Thinly measured models get a wider range, and do not count.
 func Coverage(rows []Row, metric string) map[string][2]int {
 	counts := map[string][2]int{}
 	for i := range rows {

@@ -152,8 +152,8 @@ func NewRows(outcomes []accuracy.Outcome) []Row {
 // range, so its errors are the same in all fit variants.
 func IsStandIn(c *accuracy.Case) bool { return c.Extra["stand_in"] != "" }
 
-// representedMetric returns the metric for which v represents its run, or "" if there is none. Means are preferred to
-// medians.
+// representedMetric returns the metric for which v represents its run, or "" if there is none.
+// Means are preferred to medians.
 func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 	firstMeasured := func(names ...string) string {
 		for _, name := range names {
@@ -182,8 +182,8 @@ func representedMetric(c *accuracy.Case, v *accuracy.Value) string {
 	return ""
 }
 
-// RecordRatios records predicted / measured for the rows of some outcomes. An outcome's baseline must be
-// among them.
+// RecordRatios records predicted / measured for the rows of some outcomes.
+// An outcome's baseline must be among them.
 func RecordRatios(rows []Row, fitVariant int, outcomes []accuracy.Outcome) {
 	byID := map[string]*accuracy.Outcome{}
 	for i := range outcomes {

@@ -8,8 +8,8 @@ type metaStore struct {
 	entries           map[string]map[int]metaEntry // by hash and instance
 }
 
-// metaEntry is an instance's entry for one block. publishedMs is when it was last renewed, and withdrawnMs is when it
-// is withdrawn.
+// metaEntry is an instance's entry for one block.
+// publishedMs is when it was last renewed, and withdrawnMs is when it is withdrawn.
 type metaEntry struct{ publishedMs, withdrawnMs float64 }
 
 func (s *metaStore) publish(hash string, instance int, nowMs float64) {

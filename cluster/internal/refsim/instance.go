@@ -138,8 +138,8 @@ func (in *instance) chunkLimit() int {
 }
 
 // runScheduler calls schedule until maxInFlight passes are in flight, a step is empty while a pass is in flight, or a
-// step changes nothing. If no step has changed anything, a stuck request fails. The result says whether anything
-// changed.
+// step changes nothing. If no step has changed anything, a stuck request fails.
+// The result says whether anything changed.
 func (in *instance) runScheduler() bool {
 	changed := false
 	for in.schedulerDue && !in.emptyStepQueued && len(in.passesInFlight) < in.maxInFlight {

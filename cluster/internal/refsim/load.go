@@ -55,8 +55,8 @@ func (r *blockRun) transferMs(n int) float64 {
 	return r.load.instance.settings.remoteMs(n)
 }
 
-// findRuns finds the sources of the blocks after the hits, host memory first, up to the first block
-// that has none.
+// findRuns finds the sources of the blocks after the hits, host memory first,
+// up to the first block that has none.
 func (in *instance) findRuns(hashes []string, from int) []*blockRun {
 	var runs []*blockRun
 	for offset := from; offset < len(hashes); {
@@ -89,8 +89,8 @@ func (in *instance) isCheaperToLoad(r *blockRun) bool {
 	return ms < in.settings.predictPrefillMs(int64(r.numBlocks)*int64(in.settings.Engine.BlockSize))
 }
 
-// pickOwner picks the instance with the longest run of these blocks. Ties go to the least backlog, then
-// the lowest id.
+// pickOwner picks the instance with the longest run of these blocks.
+// Ties go to the least backlog, then the lowest id.
 func (in *instance) pickOwner(hashes []string) (owner, longest int) {
 	b := in.bucket
 	bestBacklog := 0.0
@@ -173,8 +173,8 @@ func (in *instance) beginLoad(req *request, hits []*block, runs []*blockRun) {
 }
 
 // finish ends a load. Its blocks enter the prefix cache and the meta store, and blocks from other instances also enter
-// the host memory. If another load has brought some of the blocks meanwhile, the request shares those copies and frees
-// its own.
+// the host memory. If another load has brought some of the blocks meanwhile,
+// the request shares those copies and frees its own.
 func (l *blockLoad) finish() {
 	in := l.instance
 	bucket := l.instance.bucket

@@ -86,7 +86,6 @@ func (p *blockPool) release(blocks []*block) {
 	}
 }
 
-// findPrefix returns the longest cached prefix of hashes.
 func (p *blockPool) findPrefix(hashes []string) []*block {
 	var run []*block
 	for _, hash := range hashes {

@@ -12,8 +12,8 @@ import (
 
 var inf = math.Inf(1)
 
-// Settings are the configuration keys that the reference implementation supports. A capacity or bandwidth of 0 disables
-// a tier.
+// Settings are the configuration keys that the reference implementation supports.
+// A capacity or bandwidth of 0 disables a tier.
 type Settings struct {
 	Engine engine.Settings // only vLLM's scheduling rules are supported
 	Model  latency.Model

@@ -41,8 +41,8 @@ func (l *prefixLookup) resolveStore() *metaStore {
 	return l.store
 }
 
-// promptHashes returns the hashes of the prompt's full blocks, excluding its last token. Unknown content matches
-// nothing.
+// promptHashes returns the hashes of the prompt's full blocks, excluding its last token.
+// Unknown content matches nothing.
 func (l *prefixLookup) promptHashes() []string {
 	return l.request.hashes[:max(0, l.request.call.Prompt-1)/l.bucket.settings.Engine.BlockSize]
 }
@@ -155,8 +155,8 @@ type bucketView struct {
 
 var _ routing.BucketView = (*bucketView)(nil)
 
-// globalView returns the bucket's state at nowMs minus the view delay. It is empty before the first
-// instant.
+// globalView returns the bucket's state at nowMs minus the view delay.
+// It is empty before the first instant.
 func (b *bucket) globalView(req *request, nowMs float64) *bucketView {
 	delay := b.settings.Global.ViewDelayMs
 	v := &bucketView{bucket: b, request: req, ageMs: delay}

@@ -1,5 +1,5 @@
 // Package linear solves the normal equations of least-squares fits by Cholesky factorisation.
-// Results are bit-identical on every machine.
+// Results are bit-identical on every machine, because each float64(a*b) prevents a fused multiply-add.
 package linear
 
 import (

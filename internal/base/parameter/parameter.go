@@ -2,8 +2,8 @@
 // its "policy" section.
 //
 // A policy written in Go declares its keys as a struct of defaults, and an external program declares them in its
-// greeting message. The section is a struct too, built at run time, so that its keys are read and checked like all
-// others.
+// greeting message. The section is a struct too, built at run time,
+// so that its keys are read and checked like all others.
 package parameter
 
 import (

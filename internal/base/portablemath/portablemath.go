@@ -1,5 +1,5 @@
 // Package portablemath has the logarithm and the exponential function. Unlike those of package math, they give the
-// same bits on every machine.
+// same bits on every machine. Each float64(a*b) keeps the compiler from fusing that product with an addition.
 package portablemath
 
 import "math"

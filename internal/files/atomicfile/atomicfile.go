@@ -87,8 +87,8 @@ type Set struct {
 	discarded bool
 }
 
-// New starts a set whose main file is to be published at path. It removes any hidden folder that a killed process left
-// for that path.
+// New starts a set whose main file is to be published at path.
+// It removes any hidden folder that a killed process left for that path.
 func New(path string) (*Set, error) {
 	s := &Set{
 		path: path,

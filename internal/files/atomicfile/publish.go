@@ -70,7 +70,6 @@ func (s *Set) publishSteps(path, sparePath string, suffixes []string) []fileStep
 	)
 }
 
-// transferSteps returns one step for each suffix, in order.
 func transferSteps(transfer func(from, to string) error, from, to string, suffixes []string) (steps []fileStep) {
 	for _, suffix := range suffixes {
 		steps = append(steps, func() error { return transfer(from+suffix, to+suffix) })

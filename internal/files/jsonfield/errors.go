@@ -42,8 +42,8 @@ func UnmarshalText(text []byte, into any) error {
 	return usererr.Of(Explain(cmp.Or(decoderErr, err))).Wrap(err)
 }
 
-// Explain rephrases an error of [Unmarshal] or of a [json.Decoder] without Go's types. Other errors and nil are
-// unchanged.
+// Explain rephrases an error of [Unmarshal] or of a [json.Decoder] without Go's types.
+// Other errors and nil are unchanged.
 func Explain(err error) error {
 	switch {
 	case errors.As(err, new(*usererr.Error)): // such as that of a compressed file

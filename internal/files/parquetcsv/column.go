@@ -9,7 +9,6 @@ import (
 	"github.com/parquet-go/parquet-go"
 )
 
-// columnReader reads the cells of one column in order.
 type columnReader struct {
 	name      string
 	pages     parquet.Pages // nil if the cells stay empty
@@ -24,7 +23,6 @@ type columnReader struct {
 	cell   []byte
 }
 
-// columnsOf returns the columns below a record.
 func columnsOf(record *parquet.Column, prefix string) (columns []*columnReader) {
 	for _, field := range record.Columns() {
 		name, leaf := prefix+field.Name(), field
@@ -94,7 +92,6 @@ func (c *columnReader) loadValues() (err error) {
 	return nil
 }
 
-// appendCell appends the cell of the next row.
 func (c *columnReader) appendCell(text []byte) ([]byte, error) {
 	if len(c.unread) == 0 {
 		if c.pages == nil {

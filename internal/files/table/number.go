@@ -137,8 +137,8 @@ func (h *Header) Number(cell string) (float64, bool) {
 	return v, err == nil && !math.IsInf(v, 0) && !math.IsNaN(v)
 }
 
-// Whole parses a cell as an integer. It reads 1.000 as 1 only if all sampled numbers of the column end in three zero
-// decimals.
+// Whole parses a cell as an integer. It reads 1.000 as 1 only if all sampled numbers of the
+// column end in three zero decimals.
 func (h *Header) Whole(cell string, column int) (int64, bool) {
 	if len(cell) < 16 && allDigits(cell) {
 		n := int64(0)
@@ -178,8 +178,8 @@ func IsRounded(cell string) bool {
 // WantDigits is the expectation to report for a cell that [IsRounded].
 const WantDigits = "a number with all its digits"
 
-// RoundedNumber returns the error for a cell that [IsRounded]. The message has the placeholder [usererr.This] for the
-// column's name.
+// RoundedNumber returns the error for a cell that [IsRounded].
+// The message has the placeholder [usererr.This] for the column's name.
 func RoundedNumber(cell string) *usererr.Error {
 	return usererr.New("%s is %.40q, which a spreadsheet has rounded", usererr.This, cell).Remedy(
 		"Use the original file, or format the column as a number before saving, so that it keeps all its digits.")

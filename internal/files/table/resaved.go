@@ -73,8 +73,8 @@ func (r *ResavedReader) Next() ([]string, error) {
 			return nil, strayQuote().Message.At(fileLine(r.file, r.LastLine+r.plainLines+parseErr.StartLine))
 		}
 
-		// Skip blank rows, repeated headers and rows of totals, and also comments and code fences that are not full
-		// rows.
+		// Skip blank rows, repeated headers and rows of totals,
+		// and also comments and code fences that are not full rows.
 		switch {
 		case err == io.EOF:
 			return nil, err
@@ -92,8 +92,8 @@ func (r *ResavedReader) Next() ([]string, error) {
 	}
 }
 
-// NextBytes is [ResavedReader.Next] without an allocation for an ordinary row. The cells are valid until
-// the next call.
+// NextBytes is [ResavedReader.Next] without an allocation for an ordinary row.
+// The cells are valid until the next call.
 func (r *ResavedReader) NextBytes() ([][]byte, error) {
 	buffered, _ := r.text.Peek(r.text.Buffered())
 	line, _, complete := bytes.Cut(buffered, []byte("\n"))

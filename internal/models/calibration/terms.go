@@ -146,7 +146,6 @@ func ReadScope(r *table.Row) Scope {
 	}
 }
 
-// readRows returns a function that reads a table and converts each row with parseRow.
 func readRows[T any](parseRow func(*table.Row) T) func(file string, text []byte) ([]T, error) {
 	return func(file string, text []byte) (list []T, err error) {
 		t, err := table.Read(file, bytes.NewReader(text))

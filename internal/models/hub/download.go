@@ -29,7 +29,6 @@ const (
 // ErrUnavailable marks a failure of the network or of the hub, as opposed to a wrong request.
 var ErrUnavailable = errors.New("the download failed")
 
-// repoClient downloads the files of one repository.
 type repoClient struct {
 	endpoint *url.URL
 	token    string

@@ -35,8 +35,8 @@ var (
 )
 
 const (
-	// reshapingWords lists words that mark another architecture, vocabulary or format, beside those in the catalogue's
-	// names.
+	// reshapingWords lists words that mark another architecture, vocabulary or format,
+	// beside those in the catalogue's names.
 	reshapingWords = `moe eagle medusa dflash mtp draft speculator assistant pruned reap sparse sheared upscaled audio asr tts
 		guard reward rm prm mamba mla diffusion swiftkv llava qat torchao chinese korean ko`
 	// neutralWords lists words of the catalogue's names that say nothing of a shape.
@@ -61,7 +61,6 @@ type Index struct {
 	suffix           *regexp.Regexp
 }
 
-// spelling is a way to write a name.
 type spelling struct{ name, digitSeparators string }
 
 // NewIndex indexes lower-case names. suffix matches an ending that may follow any of them.

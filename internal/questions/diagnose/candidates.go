@@ -105,8 +105,8 @@ func (d *diagnoser) candidates() (list []candidate) {
 			p.cudaGraphCandidates(), p.tpCandidates(), p.sizeCandidates(), p.rebalanceCandidates(pools)))
 	}
 
-	// Also resize the other pool of a bottleneck's bucket, so that the table shows whether prefill or decode lacks
-	// capacity.
+	// Also resize the other pool of a bottleneck's bucket,
+	// so that the table shows whether prefill or decode lacks capacity.
 	for _, p := range pools {
 		inSameBucket := func(bottleneck *tunablePool) bool { return bottleneck.Bucket == p.Bucket }
 		if !slices.Contains(bottlenecks, p) && slices.ContainsFunc(bottlenecks, inSameBucket) {

@@ -58,8 +58,8 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 		d.addNote("Priority scheduling may help without more GPUs. To have it tried, give the requests a priority: a log needs a column of that name.")
 	}
 
-	// Pairs are worth their trials only if even the best single change misses the target. A [Setup] without an SLO
-	// skips them.
+	// Pairs are worth their trials only if even the best single change misses the target.
+	// A [Setup] without an SLO skips them.
 	lacksSLO := d.options.setupRun != nil && !d.options.setupRun.hasSLO
 	if err != nil || lacksSLO || len(d.Changes) == 0 || !d.Changes[0].verdict.Misses() {
 		return err
@@ -136,8 +136,8 @@ func (d *diagnoser) noteOverlongCall() {
 	}
 }
 
-// deployableChanges turns candidates into changes. It drops duplicates, and those with which a real server would not
-// start.
+// deployableChanges turns candidates into changes.
+// It drops duplicates, and those with which a real server would not start.
 func (d *diagnoser) deployableChanges(candidates []candidate) (list []*Change) {
 	for _, c := range candidates {
 		point, settings := d.resolveRepaired(c.settings)

@@ -208,8 +208,8 @@ func (d *diagnoser) addNote(format string, args ...any) {
 func (d *diagnoser) findCause(ctx context.Context) error {
 	storedRun := d.run
 
-	// Without a miss, no evidence is needed. With limits on whole tasks, the misses are not known until JudgeTasks has
-	// run.
+	// Without a miss, no evidence is needed. With limits on whole tasks,
+	// the misses are not known until JudgeTasks has run.
 	if !storedRun.Target.BoundsTasks() && !storedRun.AnyMissed() {
 		d.Explanation = storedRun.Explain(nil)
 		d.addVerdictNotes()

@@ -108,8 +108,8 @@ func (d *diagnoser) storeCandidates() (list []candidate) {
 	return append(list, newCandidate(newSetting(section, "null")))
 }
 
-// withinHostBandwidth reports whether every pool's ranks can read host memory at gbps GB/s. An unknown bandwidth sets
-// no limit.
+// withinHostBandwidth reports whether every pool's ranks can read host memory at gbps GB/s.
+// An unknown bandwidth sets no limit.
 func withinHostBandwidth(plan *run.Plan, gbps float64) bool {
 	return !slices.ContainsFunc(plan.Pools, func(p run.Pool) bool {
 		return p.HostGBps() > 0 && gbps > p.HostGBps()

@@ -199,7 +199,6 @@ func primaryMetric(load *measurement.Load) metric {
 	return ttft
 }
 
-// measuredOverSimulated returns the measured median of a metric, divided by the simulated one, for the i-th load.
 func (f *fitter) measuredOverSimulated(i int, m metric) float64 {
 	return m.valueMs(f.loads[i].Medians) / m.valueMs(f.simulatedLoads[i].medians)
 }
@@ -214,8 +213,8 @@ func (f *fitter) meanRatio() (mean float64) {
 
 // searchFactor adjusts the factor, in at most searchRounds steps, so that the primary metrics match on average within
 // the tolerance. The metrics grow about in proportion to the factor or faster, so multiplying the factor by their ratio
-// usually overshoots. Once one probe is too fast and another too slow, the search interpolates between the two (regula
-// falsi).
+// usually overshoots. Once one probe is too fast and another too slow,
+// the search interpolates between the two (regula falsi).
 func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 	type probe struct{ factor, ratio float64 }
 	var tooFast, tooSlow probe // zero until such a probe is found

@@ -136,8 +136,8 @@ func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 // Pool returns the server's resolved configuration.
 func (l *LoggedServer) Pool() *run.Pool { return &l.servers.plan.Pools[0] }
 
-// Alone returns a configuration for simulating one of the log's engines as a single instance, at its logged speed if
-// that is known.
+// Alone returns a configuration for simulating one of the log's engines as a single instance,
+// at its logged speed if that is known.
 func (l *LoggedServer) Alone(engine *enginelog.Source) (*config.Base, error) {
 	speedup := cmp.Or(l.Pool().Latency.Speedup, 1)
 	if l.Speed != nil {
@@ -222,8 +222,8 @@ func (l *LoggedServer) isInRange() bool {
 	return speed != nil && speed.TPOT.hasPosition(Within)
 }
 
-// betterFittingConfigs returns the alternative configurations that explain the speed better, and that the log does not
-// rule out.
+// betterFittingConfigs returns the alternative configurations that explain the speed better,
+// and that the log does not rule out.
 func (l *LoggedServer) betterFittingConfigs() []similarConfig {
 	return l.servers.betterFittingConfigs(nil, l.Speed.Factor, func(other *measuredFleet) (float64, bool) {
 		speed, err := other.logSpeed(l.log)

@@ -243,8 +243,8 @@ func (f *fitter) promptsTooFast(i int) bool {
 		f.simulatedLoads[i].promptRatio(f.loads[i]) < 1/maxPromptSlopeRatio
 }
 
-// lockstepVariation is the fraction by which the TTFT of a rebuilt closed loop varies with how its clients fall into
-// lockstep.
+// lockstepVariation is the fraction by which the TTFT of a rebuilt closed loop varies with how
+// its clients fall into lockstep.
 const lockstepVariation = 0.2
 
 func mayRunInLockstep(l *measurement.Load) bool { return l.Rebuilt && l.Pace.Concurrency > 1 }

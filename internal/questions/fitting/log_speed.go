@@ -189,8 +189,8 @@ func (p *passTimer) steadySpeed(batches []*sampledBatch) *LogSpeed {
 }
 
 // SteadyTPOT returns the median time per token of the decode-only samples in ms. It needs no latency model. It returns
-// 0 if there are too few samples, and for SGLang with pipeline parallelism, whose lines count the requests of only one
-// micro-batch.
+// 0 if there are too few samples, and for SGLang with pipeline parallelism,
+// whose lines count the requests of only one micro-batch.
 func SteadyTPOT(log *enginelog.Log) float64 {
 	var timesMs []float64
 	for _, s := range log.Recent {
@@ -260,8 +260,8 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 
 // fillFromSurroundingMinute sets each batch's prefillPerOutputToken and centeredOutputRate from the samples in the
 // minute around it. Access lines name no engine, so the samples of all engines of the server count. It also raises
-// contextTokens to at least the mean prompt length per running request, because the cache usage counts a shared prefix
-// only once.
+// contextTokens to at least the mean prompt length per running request,
+// because the cache usage counts a shared prefix only once.
 func fillFromSurroundingMinute(batches []*sampledBatch) {
 	const intervalsBefore, intervalsAfter, minRequests = 2, 3, 10
 	byServer := map[*enginelog.Server][]*sampledBatch{}

@@ -217,7 +217,6 @@ type simulatedLoad struct {
 	spanMs      float64 // from the first arrival to the last completion, summed over the parts
 }
 
-// timesPair holds the measured and the simulated times of a request.
 type timesPair struct {
 	measured, simulated measurement.Times
 	arrivalMs           float64

@@ -123,8 +123,8 @@ func (f *fitter) fitTerms(ctx context.Context, uncorrected []simulatedLoad) erro
 		curve.requestMs = f.params.requestMs
 	}
 
-	// The time per request is free to move only if some TTFT counts and the user has not set it. Otherwise both of its
-	// bounds stay 0.
+	// The time per request is free to move only if some TTFT counts and the user has not set it.
+	// Otherwise both of its bounds stay 0.
 	if curve.ttftLoads != nil && !f.statesRequestTime() {
 		curve.lowerBounds[requestTimeIndex] = -curve.requestMs / requestStdDevMs
 		curve.upperBounds[requestTimeIndex] = (maxRequestMs - curve.requestMs) / requestStdDevMs
@@ -205,8 +205,8 @@ func (c *curveFit) evaluate(ctx context.Context, point curvePoint) (curveEstimat
 }
 
 // logRatio returns the logarithm of the ratio of a load's measured metric to the simulated one. The median of a few
-// requests jumps when one of them overlaps with another prompt, so a load with per-request times is compared by trimmed
-// means.
+// requests jumps when one of them overlaps with another prompt,
+// so a load with per-request times is compared by trimmed means.
 func (c *curveFit) logRatio(i int, m metric) float64 {
 	if isSummary(c.loads[i]) {
 		return portablemath.Ln(c.measuredOverSimulated(i, m))

@@ -162,8 +162,8 @@ var engineTerms = map[string]struct{ name, sequences, memory, budget string }{
 	enginelog.SGLang: {"SGLang", "max_running_requests", "--mem-fraction-static", "--chunked-prefill-size"},
 }
 
-// LogTable shows how a log was interpreted: the server, its KV cache, and what the log covers. server is nil without a
-// configuration.
+// LogTable shows how a log was interpreted: the server, its KV cache, and what the log covers.
+// server is nil without a configuration.
 func LogTable(log *enginelog.Log, server *fitting.LoggedServer) (table page.Table) {
 	var deployment, cache, requests, engines string
 	if log.CacheTokens > 0 {

@@ -144,8 +144,8 @@ type failedStart struct {
 }
 
 func newFailedStart(base *config.Base, logged *enginelog.Memory) (*failedStart, error) {
-	// Estimate the size of the KV cache. A configuration that lacks memory does not resolve, but its error holds the
-	// breakdown.
+	// Estimate the size of the KV cache. A configuration that lacks memory does not resolve,
+	// but its error holds the breakdown.
 	var memory *capacity.Breakdown
 	var cacheBytes float64
 	point, err := base.Resolve()

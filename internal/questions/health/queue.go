@@ -20,8 +20,8 @@ type queueLimits struct {
 	maxRequestFraction float64 // the fraction of the KV cache that one request may take
 }
 
-// statedLimits returns the limits that the user or the log states, which need no GPU or model to derive. base may be
-// nil.
+// statedLimits returns the limits that the user or the log states, which need no GPU or model to derive.
+// base may be nil.
 func statedLimits(base *config.Base, log *enginelog.Log) (l queueLimits) {
 	if base != nil && base.Mentions(tunable.MaxNumSeqs) {
 		l.maxNumSeqs = base.Written().Engine.MaxNumSeqs
@@ -99,8 +99,8 @@ func whatIsFull(log *enginelog.Log, limits queueLimits) (limit, text string) {
 	hasFreeSlots := maxNumSeqs > 0 || running < (1-tolerance)*log.MostRunning || recountsHits(log)
 	fitsAnother := usage+usage/max(1, running) <= 1
 
-	// With free slots and no prefill in progress, only memory holds a request back, unless it awaits another server's
-	// KV.
+	// With free slots and no prefill in progress, only memory holds a request back,
+	// unless it awaits another server's KV.
 	nextIsTooLong := isBlocked &&
 		usage+cmp.Or(limits.maxRequestFraction, assumedRequestFraction) > 1 &&
 		!log.HandsOver()
@@ -142,8 +142,8 @@ func loadWhileQueued(log *enginelog.Log) (running, usage float64, isBlocked bool
 	return fit.Median(runningCounts), fit.Median(usages), 2*blocked >= len(runningCounts)
 }
 
-// hitRate returns the median prefix cache hit rate of the recent samples with running requests, or nil if none has a
-// rate.
+// hitRate returns the median prefix cache hit rate of the recent samples with running requests,
+// or nil if none has a rate.
 func hitRate(log *enginelog.Log) *float64 {
 	var rates []float64
 	for _, s := range log.Recent {

@@ -65,15 +65,15 @@ type UserServer struct {
 // Script is launch.sh, and what a user must know about it.
 type Script struct {
 	Text []byte
-	// Single holds the commands that start one instance of each pool on this machine. It is "" if an instance spans
-	// nodes.
+	// Single holds the commands that start one instance of each pool on this machine.
+	// It is "" if an instance spans nodes.
 	Single string
-	// Server is the command of a single-process fleet, with variables replaced by their defaults. It is "" for other
-	// fleets.
+	// Server is the command of a single-process fleet, with variables replaced by their defaults.
+	// It is "" for other fleets.
 	Server string
 	// Router names the program and the policy of each router that the script starts.
 	Router string
-	// Missing holds a sentence for each part of the simulated fleet that the script does not start.
+	// Missing holds a sentence for each way in which the script falls short of the simulated fleet.
 	Missing []string
 	// Starts reports whether the script has a command for each pool. Otherwise it starts nothing.
 	Starts bool
@@ -87,7 +87,6 @@ type Limit struct {
 	Value     int
 }
 
-// scriptWriter holds the state of [Write] while it builds a Script.
 type scriptWriter struct {
 	*Fleet
 	Script
@@ -185,11 +184,12 @@ func (w *scriptWriter) poolServer(poolIndex int) servercmd.Server {
 		ClientKey:  w.Fleet.Router.ClientKey(),
 	}
 
-	// The keys of the latency model and of the router have no server flags.
+	// The choice of the latency model and the keys of the router have no server flags.
 	maps.DeleteFunc(server.Settings, func(key string, _ json.RawMessage) bool {
 		return slices.Contains([]string{"latency.model", "latency.path"}, key) ||
 			strings.HasPrefix(key, "cluster.router.")
 	})
+
 	set := func(key string, value any) { server.Settings[key], _ = json.Marshal(value) } // numbers and texts
 	set(tunable.TensorParallel, pool.Engine.TensorParallelSize)
 	AdaptToEngineFlags(w.Plan, pool, userServer.Role, server.Settings)
@@ -225,8 +225,8 @@ func (w *scriptWriter) poolServer(poolIndex int) servercmd.Server {
 	return server
 }
 
-// needsPublishedCheckpoint reports whether the user has named no checkpoint for a pool, so that the catalogue must
-// supply one.
+// needsPublishedCheckpoint reports whether the user has named no checkpoint for a pool,
+// so that the catalogue must supply one.
 func (w *scriptWriter) needsPublishedCheckpoint(pool int) bool {
 	p, userServer := &w.Plan.Pools[pool], w.Pools[pool].Own
 	inCommand := userServer.Command != nil && userServer.Command.Value("model") != "" && !userServer.OtherModel
@@ -379,8 +379,8 @@ func (w *scriptWriter) instanceURLs(pool int) (urls []string) {
 type basePorts struct{ fleet, metrics, instances, sideChannel, bootstrap int }
 
 const (
-	// portStep is the gap between the ports of instances. SGLang and vLLM's ranks derive further ports from an
-	// instance's.
+	// portStep is the gap between the ports of instances.
+	// SGLang and vLLM's ranks derive further ports from an instance's.
 	portStep = 10
 	// portCycle is the number of instances after which ports repeat, on other nodes.
 	portCycle = 2000

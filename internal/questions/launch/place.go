@@ -26,8 +26,8 @@ func (in instance) devices() string {
 	return strings.Join(list, ",")
 }
 
-// nodeGPUs returns the number of GPUs in a usual node for a pool, or fewer if the user's multi-node command uses fewer
-// per node.
+// nodeGPUs returns the number of GPUs in a usual node for a pool,
+// or fewer if the user's multi-node command uses fewer per node.
 func nodeGPUs(p *run.Pool, userServer UserServer) int {
 	gpus := deploy.NodeGPUs(p.GPU)
 	if c := userServer.Command; c != nil && c.Nodes() > 1 {

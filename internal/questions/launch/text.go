@@ -23,7 +23,6 @@ func Comment(text string) string {
 	return lines.String()
 }
 
-// scriptBuffer collects the lines of a script.
 type scriptBuffer struct{ strings.Builder }
 
 func (b *scriptBuffer) writeLine(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
@@ -81,8 +80,8 @@ trap 'stop 143' TERM
 `
 }
 
-// argumentGuard is the shell code that rejects extra arguments. The script takes at most two, and the second is a
-// node's number.
+// argumentGuard is the shell code that rejects extra arguments.
+// The script takes at most two, and the second is a node's number.
 const argumentGuard = `case "$#:${2-}" in [012]:|2:[0-9]*) ;; *) echo "$0: takes no flags: add them to the server's command in this script" >&2; exit 2 ;; esac`
 
 // supervisionLoop is the end of a multi-process script.
@@ -225,8 +224,8 @@ func (w *scriptWriter) writeUsage(buf *scriptBuffer) {
 	}
 }
 
-// writeNotes writes the notes on the pools and the fleet as comments. The script prints the sentences of w.Missing when
-// it runs.
+// writeNotes writes the notes on the pools and the fleet as comments.
+// The script prints the sentences of w.Missing when it runs.
 func (w *scriptWriter) writeNotes(buf *scriptBuffer) {
 	for i, line := range w.poolCommands {
 		for _, note := range line.Notes {
@@ -386,8 +385,8 @@ func (w *scriptWriter) writeSingle(buf *scriptBuffer, pool int, line *servercmd.
 	buf.writeLine("*)\necho \"usage: $0 $1 [0..%d]\" >&2\nexit 2\n;;\nesac\n;;", in.numNodes-1)
 }
 
-// renderSingle returns [Script].Single. It must be called after [scriptWriter.renderScript], which registers the
-// variables.
+// renderSingle returns [Script].Single. It must be called after [scriptWriter.renderScript],
+// which registers the variables.
 func (w *scriptWriter) renderSingle() string {
 	var buf scriptBuffer
 	w.writeImages(&buf)

@@ -34,8 +34,8 @@ type Folder struct {
 	addresses []string // the distinct sets of server URLs of the admitted runs
 }
 
-// Open checks that a sweep can be written to dir. If dir is "", nothing is written. To resume, dir must hold the same
-// work.
+// Open checks that a sweep can be written to dir. If dir is "", nothing is written.
+// To resume, dir must hold the same work.
 func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
 	f := &Folder{dir: dir, record: sweepRecord{Work: w}}
 	if dir == "" {

@@ -47,7 +47,6 @@ func loadsIn(dir string) (loads []*loadDir) {
 	return loads
 }
 
-// openRun reads the run of a load, if it has one.
 func (d *loadDir) openRun() (err error) {
 	if !pathExists(filepath.Join(d.dir, rundir.InfoFile)) {
 		return nil
@@ -94,14 +93,14 @@ func lastWriteTime(dir string) (last time.Time) {
 	return last
 }
 
-// findLaterSweep returns the folder from [rundir.Beside] with the latest sweep, or "" if none is later than the sweep
-// in dir.
+// findLaterSweep returns the folder from [rundir.Beside] with the latest sweep,
+// or "" if none is later than the sweep in dir.
 func findLaterSweep(dir string) (laterDir string) {
 	last := lastWriteTime(dir)
 	absDir, _ := filepath.Abs(dir) // if this fails, so does all else
 
-	// Such a folder lies beside dir, with dir's name as a prefix, or inside dir. Each place is a parent folder and a
-	// prefix.
+	// Such a folder lies beside dir, with dir's name as a prefix, or inside dir.
+	// Each place is a parent folder and a prefix.
 	for _, place := range [][2]string{{filepath.Join(dir, ".."), filepath.Base(absDir) + "."}, {dir, ""}} {
 		name := regexp.MustCompile("^" + regexp.QuoteMeta(place[1]+atomicfile.UnfinishedLabel(1)) + `(-\d+)?$`)
 		entries, _ := os.ReadDir(place[0])
@@ -146,7 +145,6 @@ func CheckNoLiveResults(dir string) error {
 
 const otherFolderOrOverwrite = "Choose another --out, or add --overwrite."
 
-// recordFile is the file that stores a [sweepRecord].
 const recordFile = "replays.json"
 
 // sweepRecord says what a sweep was asked to measure. A run.json has only the settings as one replay resolved them.

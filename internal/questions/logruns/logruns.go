@@ -152,8 +152,8 @@ func (s *Set) Write(source *measurement.Source) (string, error) {
 	return dir, nil
 }
 
-// settingsOfItsRun returns the trace settings of the first run in others whose trace has the file name of path, or else
-// the defaults.
+// settingsOfItsRun returns the trace settings of the first run in others whose trace has the file
+// name of path, or else the defaults.
 func settingsOfItsRun(path string, others []string) (settings config.Trace, found bool) {
 	for _, other := range others {
 		dirs, err := runs.Find(other)

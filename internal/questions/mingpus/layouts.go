@@ -192,8 +192,8 @@ func resolveLayout(base *config.Base, l layout) (startAttempt, error) {
 }
 
 // longestContext returns the model's whole context if the server starts with that length. Otherwise it returns the
-// largest multiple of [deploy.ContextStep] that starts, but no less than the longest request that the pool takes
-// already.
+// largest multiple of [deploy.ContextStep] that starts,
+// but no less than the longest request that the pool takes already.
 func (a *startAttempt) longestContext() int {
 	fits := func(context int) bool {
 		return canStart(newLayoutSearch(withSetting(a.base, tunable.MaxModelLen, context)), nil)

@@ -135,8 +135,8 @@ func withOneRequest(base *config.Base, context int) *config.Base {
 	return withSetting(withSetting(base, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
 }
 
-// addGPU adds the row for a configuration's GPU type. With isOnlyType, it assumes that the user owns at least one such
-// GPU.
+// addGPU adds the row for a configuration's GPU type.
+// With isOnlyType, it assumes that the user owns at least one such GPU.
 func addGPU(ctx context.Context, answer *study.Recommendation, base *config.Base, isOnlyType bool) (err error) {
 	ownedGPUs := answer.Search.MaxGPUs
 	gpu, _ := base.Loader().GPU(base.Written().Latency.GPU) // an unknown GPU fails when a layout is resolved
@@ -214,8 +214,8 @@ func addGPU(ctx context.Context, answer *study.Recommendation, base *config.Base
 	return err
 }
 
-// fillMetrics simulates a server that starts, fills in its context length and speed, and adds the run's findings under
-// a label.
+// fillMetrics simulates a server that starts, fills in its context length and speed,
+// and adds the run's findings under a label.
 func (a *startAttempt) fillMetrics(
 	ctx context.Context, server *study.Server, findings *metrics.Findings, label string,
 ) error {

@@ -98,8 +98,8 @@ func Remedies(retry *deploy.Retry) (sentences []fmt.Stringer) {
 	return search.explainNoRemedy(withLowerLimits, reason)
 }
 
-// explainNoRemedy says why the smallest layout that starts cannot be offered. If smallest is nil, it says why no layout
-// starts.
+// explainNoRemedy says why the smallest layout that starts cannot be offered.
+// If smallest is nil, it says why no layout starts.
 func (s *remedySearch) explainNoRemedy(smallest *remedy, reason string) []fmt.Stringer {
 	switch {
 	case smallest == nil && reason == "":

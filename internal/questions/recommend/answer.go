@@ -224,8 +224,8 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 	return nil
 }
 
-// robustnessSteps returns the steps that find out how much the best fleet depends on the load, the memory and the
-// latency model.
+// robustnessSteps returns the steps that find out how much the best fleet depends on the load,
+// the memory and the latency model.
 func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, answer *Answer) (steps []answerStep) {
 	if s.Maximize == "" { // the highest load leaves no margin
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) {

@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// baselineFindingCodes lists the findings of today's run that bear on the comparison with the answer, besides a failure
-// to start.
+// baselineFindingCodes lists the findings of today's run that bear on the comparison with the answer,
+// besides a failure to start.
 var baselineFindingCodes = []string{"log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
 
 // runBaseline runs the configuration as it was given, if it says how many instances there are.

@@ -173,8 +173,8 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	return target, err
 }
 
-// isAlreadySet reports whether today's deployment already has a value for a key in the i-th pool, such as the size of
-// its store.
+// isAlreadySet reports whether today's deployment already has a value for a key in the i-th pool,
+// such as the size of its store.
 func (e *deploymentEditor) isAlreadySet(i int, key string, value json.RawMessage) bool {
 	today, err := e.scope.Base.AsDeployed()
 	return err == nil &&
@@ -183,8 +183,8 @@ func (e *deploymentEditor) isAlreadySet(i int, key string, value json.RawMessage
 
 // chooseEngineCount returns how many independent engines each server of the i-th pool starts after the edit. A server
 // in one pod keeps currentEngines if that count divides the instances and the pod holds their GPUs, and otherwise gets
-// 1. A server across several pods always keeps its count, with a manual step if the count does not divide the
-// instances.
+// 1. A server across several pods always keeps its count,
+// with a manual step if the count does not divide the instances.
 func (e *deploymentEditor) chooseEngineCount(i, currentEngines int) int {
 	p, site := &e.best.Plan.Pools[i], e.files.Sites[i]
 	switch divides := p.Instances%currentEngines == 0; {

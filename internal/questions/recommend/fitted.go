@@ -65,8 +65,8 @@ func restrictToFit(base *config.Base, gpus []string, axes sweep.Grid) (*config.B
 }
 
 // fillFromCorrection fills unset keys from a correction that has no description: the measured GPU, and, if the user
-// names no model, the measured model and its settings too. A correction applies to any layout, so the search keeps its
-// axes.
+// names no model, the measured model and its settings too.
+// A correction applies to any layout, so the search keeps its axes.
 func fillFromCorrection(b *config.Base, card *fit.Card) (*config.Base, error) {
 	settings := card.Settings
 	values := []keyValue{{tunable.GPU, settings.GPU}}

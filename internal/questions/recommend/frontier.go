@@ -200,8 +200,8 @@ func isSweepArtifact(f metrics.Finding) bool {
 
 // findingsOf returns the findings of a run, without those that the frontier's own method causes.
 func (f *frontierSearch) findingsOf(point *loadPoint) metrics.Findings {
-	// The pools of a split that the search made override settings that a single pool does use, so a no_effect finding
-	// would mislead.
+	// The pools of a split that the search made override settings that a single pool does use,
+	// so a no_effect finding would mislead.
 	isSplitBySearch := point.Kind == space.PairedPools && !space.HasOwnPools(f.scope.Fixed)
 	return slices.DeleteFunc(point.FindingsUnder(&f.scope.Lab.Target), func(finding metrics.Finding) bool {
 		return isSweepArtifact(finding) || (isSplitBySearch && finding.Code == "no_effect")

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// loadPoint is one run of a concurrency sweep: a candidate at a concurrency of numSlots. A slot is a call in flight, or
-// a user.
+// loadPoint is one run of a concurrency sweep: a candidate at a concurrency of numSlots.
+// A slot is a call in flight, or a user.
 type loadPoint struct {
 	*search.Outcome
 	numSlots int
@@ -93,8 +93,8 @@ func (f *frontierSearch) callsPerTask() float64 {
 	return float64(f.traceReport.Calls) / float64(f.traceReport.Tasks)
 }
 
-// numSampleTasks returns how many tasks the users repeat. The sample is small enough for a run to cover its tasks
-// evenly.
+// numSampleTasks returns how many tasks the users repeat.
+// The sample is small enough for a run to cover its tasks evenly.
 func (f *frontierSearch) numSampleTasks(users int) (tasks int) {
 	return max(minSampleTasks, int(minSampleCalls/f.callsPerTask()), users/2)
 }
@@ -113,8 +113,8 @@ func (f *frontierSearch) userWindowS(users int, similar *loadPoint) (seconds flo
 	return min(max(minWindowS, seconds), maxWindowS)
 }
 
-// configureLoad resolves the configuration of a run, with a load that keeps its slots busy until they have been
-// measured.
+// configureLoad resolves the configuration of a run,
+// with a load that keeps its slots busy until they have been measured.
 func (f *frontierSearch) configureLoad(point, similar *loadPoint) error {
 	const unlimitedS = 1_000_000_000
 	b, answerTokens, err := point.Configure()

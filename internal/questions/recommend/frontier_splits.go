@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// poolMatch is a pair whose prefill pool should keep up with its decode pool, according to the runs of each pool beside
-// a stand-in.
+// poolMatch is a pair whose prefill pool should keep up with its decode pool,
+// according to the runs of each pool beside a stand-in.
 type poolMatch struct {
 	space.Candidate
 	decodeRun   *loadPoint // one decode instance alone

@@ -20,8 +20,8 @@ const (
 	// in the first run.
 	minUserSpeed = 10
 
-	// minSplitUsers is the number of users at which the sweep of a pool beside a stand-in starts. A split cannot pay
-	// off for fewer.
+	// minSplitUsers is the number of users at which the sweep of a pool beside a stand-in starts.
+	// A split cannot pay off for fewer.
 	minSplitUsers = 8
 )
 

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// loadAttempt is the search at one load.
 type loadAttempt struct {
 	load           float64
 	selection      *search.Selection

@@ -154,7 +154,6 @@ func (b *Bracket) Times(load, factor float64) float64 {
 	return max(load+1, math.Round(load*factor))
 }
 
-// roundToDigits rounds a load to a number of significant digits.
 func roundToDigits(load float64, digits int) float64 {
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(load, 'g', digits, 64), 64) // FormatFloat's output always parses
 	return rounded

@@ -46,8 +46,8 @@ func lowerUntilHolds(
 
 // LoadUnder tests whether a sensitivity case moves answer, which is the highest load that holds without the case. try
 // runs one load under the case. One trial is enough if the answer stays within the [Tolerance]. Otherwise the new load
-// is found to within 10 %. If the answer is 0, any load that holds moves it. LoadUnder returns nil if the case cannot
-// run.
+// is found to within 10 %. If the answer is 0, any load that holds moves it.
+// LoadUnder returns nil if the case cannot run.
 func (tb *TrialBuilder) LoadUnder(
 	sensitivity *SensitivityCase, axis string, answer float64, try func(load float64) (*study.Trial, error),
 ) (*study.Dependence, error) {

@@ -18,8 +18,8 @@ import (
 )
 
 // An excerpt has at least minExcerptCalls calls, and at most a third of all calls. The excerpt of a log lasts about an
-// hour or more. The excerpt of a batch job has a deadline of some minutes, so that its start and its last answers have
-// little effect.
+// hour or more. The excerpt of a batch job has a deadline of some minutes,
+// so that its start and its last answers have little effect.
 const (
 	minExcerptCalls = 15_000
 	minThinning     = 3
@@ -102,8 +102,8 @@ const (
 // missesByPart holds the SLO misses that each part of an excerpt predicts, as fractions of the whole log.
 type missesByPart [3]float64
 
-// attainment estimates the attainment of the whole log. The sample and the peak estimate the same misses, so the worse
-// one counts.
+// attainment estimates the attainment of the whole log.
+// The sample and the peak estimate the same misses, so the worse one counts.
 func (m missesByPart) attainment() float64 {
 	return 1 - max(m[samplePart], m[peakPart]) - m[burstsPart]
 }

@@ -71,8 +71,8 @@ func (s *kneeSearch) runAll(ctx context.Context) error {
 	return err
 }
 
-// search runs the explicit loads, finds the highest load on the given traffic, confirms it, and runs the sensitivity
-// cases.
+// search runs the explicit loads, finds the highest load on the given traffic, confirms it,
+// and runs the sensitivity cases.
 func (s *kneeSearch) search(ctx context.Context) error {
 	s.repetitionByLoad = map[float64]Repetition{}
 	minMissedLoad := math.Inf(1)

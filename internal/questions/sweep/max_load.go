@@ -131,7 +131,6 @@ func (tb *TrialBuilder) Trials(g Grid, s Shard) int {
 	return s.Size(g)
 }
 
-// firstLoad returns the load with which a search starts.
 func firstLoad(axis string, instances int) float64 {
 	if CountsSlots(axis) {
 		return float64(usersPerInstance * instances)
@@ -228,8 +227,8 @@ func summarizeSearch(axes []string, rows []study.Row, target study.Target) *stud
 }
 
 // searchFindings returns the findings of a search. A finding keeps its weight if it occurs at a load that the user gave
-// or that bounds a knee. The others become notes, except the finding that the servers would not start, which holds at
-// any load.
+// or that bounds a knee. The others become notes, except the finding that the servers would not start,
+// which holds at any load.
 func searchFindings(s *study.Sweep) metrics.Findings {
 	shown := s.Rows
 	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {

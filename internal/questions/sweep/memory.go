@@ -112,8 +112,8 @@ func (tb *TrialBuilder) checkMemoryEarly(c *config.Config, limit memory.Limit) e
 const sampledOneIn = 200
 
 // sampleLines returns evenly spaced runs of consecutive lines of a large text file, and the total number of lines that
-// it could read. The first run holds the header. Runs, unlike single lines, show whether neighbouring rows form one
-// task.
+// it could read. The first run holds the header. Runs, unlike single lines,
+// show whether neighbouring rows form one task.
 func sampleLines(path string) (text []byte, numLines int) {
 	const linesPerRun = 50
 	const minBytes = 8 << 20 // also excludes a pipe, which can be read only once

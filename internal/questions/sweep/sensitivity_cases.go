@@ -288,8 +288,8 @@ func (p *Point) HasFewRows() bool {
 	return p.Plan.Assumed == nil && p.Plan.Arrival.Rate != nil && r.Independent && r.Calls < fewRows
 }
 
-// otherLengths moves the mean lengths of a trace with few rows by two standard errors. It does not apply if the prompts
-// have content.
+// otherLengths moves the mean lengths of a trace with few rows by two standard errors.
+// It does not apply if the prompts have content.
 func otherLengths(c *SensitivityCase, p *Point) bool {
 	standardErrors := -2.0
 	if c.Harder {

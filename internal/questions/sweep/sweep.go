@@ -169,8 +169,8 @@ func (tb *TrialBuilder) runRow(
 	return row, nil
 }
 
-// finishRow applies Judge to the row's trial, if there is one, and drops the parts of its summary that the results do
-// not show.
+// finishRow applies Judge to the row's trial, if there is one,
+// and drops the parts of its summary that the results do not show.
 func (tb *TrialBuilder) finishRow(row *study.Row) {
 	if row.Trial == nil {
 		return
@@ -265,8 +265,8 @@ func lacksWindows(rows []study.Row) bool {
 		!slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil })
 }
 
-// UnusedWindowFinding returns the finding that no window had enough arrivals to be scored, or nil if the target has no
-// windows.
+// UnusedWindowFinding returns the finding that no window had enough arrivals to be scored,
+// or nil if the target has no windows.
 func UnusedWindowFinding(t *study.Target) metrics.Findings {
 	if t.WindowMs == nil {
 		return nil

@@ -37,8 +37,8 @@ func (c *comparison) classGroups() (groups []Group) {
 	return groups
 }
 
-// classMean averages a figure over a class's per_class entries, one for each run of a side. Latencies use the geometric
-// mean.
+// classMean averages a figure over a class's per_class entries, one for each run of a side.
+// Latencies use the geometric mean.
 func classMean(entries []gjson.Result, m *Measure) float64 {
 	var values []float64
 	for _, e := range entries {

@@ -203,7 +203,6 @@ func (g Gate) exceededBy(f *Figure) bool {
 	return f.New > f.Base*Number(1+g.Limit+roundingTolerance)
 }
 
-// worsening describes a change for the worse.
 func (f *Figure) worsening() string {
 	change := human.Change(float64(f.Ratio))
 	switch {

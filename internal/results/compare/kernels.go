@@ -122,8 +122,8 @@ func (r *Result) WithinModelError(f *Figure) bool {
 	return r.otherKernels && !isCount && isSmall
 }
 
-// withholdForModelError withdraws the verdict on a change within the latency model's error, which more runs cannot
-// reduce.
+// withholdForModelError withdraws the verdict on a change within the latency model's error,
+// which more runs cannot reduce.
 func (c *comparison) withholdForModelError(f *Figure) {
 	if f.Verdict != Withheld && c.WithinModelError(f) {
 		f.Verdict = Withheld

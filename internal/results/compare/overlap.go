@@ -33,8 +33,8 @@ type workOverlap struct {
 //	only that both are tasks  task             has fewer tasks or calls, or exceeds an E2E limit in model time
 //	nothing                   request          was given fewer
 //
-// The numbers of calls and tasks are not compared if a run covers a fixed period, as a timed run or a service's log
-// does.
+// The numbers of calls and tasks are not compared if a run covers a fixed period,
+// as a timed run or a service's log does.
 func (c *comparison) findOverlap() {
 	overlap := &c.overlap
 	severalCalls := slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.HasTasks() })

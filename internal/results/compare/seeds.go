@@ -77,8 +77,8 @@ func (c *comparison) pairRuns() (obstacle string) {
 	return ""
 }
 
-// pairingKeys returns a key for each run: its trace's digest, followed by its value of each seed setting that all runs
-// have.
+// pairingKeys returns a key for each run: its trace's digest,
+// followed by its value of each seed setting that all runs have.
 func pairingKeys(allRuns []*comparedRun) map[*comparedRun]string {
 	settings := map[*comparedRun]map[string]string{}
 	keys := map[*comparedRun]string{}
@@ -133,8 +133,8 @@ func (c *comparison) findSamples() {
 	c.Pairing = &Pairing{Samples: len(c.pairsBySample), Of: OfTraces}
 }
 
-// referenceRun returns the run with which r's requests are paired: the base run of r's pair, or else the first base
-// run.
+// referenceRun returns the run with which r's requests are paired: the base run of r's pair,
+// or else the first base run.
 func (c *comparison) referenceRun(r *comparedRun) *comparedRun {
 	switch {
 	case r.partner == nil:
@@ -171,8 +171,8 @@ func (c *comparison) adviseSeeds() string {
 	return seedsAdvice
 }
 
-// estimatePairs sets e's Base, New and Ratio from paired runs, and returns the tested change. reason explains a missing
-// interval.
+// estimatePairs sets e's Base, New and Ratio from paired runs, and returns the tested change.
+// reason explains a missing interval.
 func (c *comparison) estimatePairs(f *Figure, e *Estimate) (_ stats.Change, reason string) {
 	allValues := slices.Concat(e.runValues[:]...)
 	mean := stats.GeometricMean

@@ -41,8 +41,8 @@ func Systems(base, new []*runs.Run, o Options) (results []*Result, err error) {
 }
 
 // areVariants reports whether all runs are of recordings, and the base side has a single recording. The new recordings
-// are then compared one by one: their mean would allow no verdict on the agent, and might hide a worse version behind a
-// better one.
+// are then compared one by one: their mean would allow no verdict on the agent,
+// and might hide a worse version behind a better one.
 func areVariants(base, new []*runs.Run) bool {
 	isOther := func(r *runs.Run) bool { return r.Digest() != base[0].Digest() }
 	isNoRecording := func(r *runs.Run) bool { return !(&comparedRun{Run: r}).traceInfo().Recording }

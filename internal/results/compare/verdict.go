@@ -36,8 +36,8 @@ func (c *comparison) estimateAll() {
 }
 
 // countLostAsInfinite re-estimates a percentile with lost requests counted as infinitely slow. If that makes it
-// infinite on both sides, the figure keeps its estimate from the completed requests, which can still tell the sides
-// apart.
+// infinite on both sides, the figure keeps its estimate from the completed requests,
+// which can still tell the sides apart.
 func (c *comparison) countLostAsInfinite(f *Figure) {
 	f.Infinite = c.estimate(f, true)
 	if f.Infinite.Verdict == NotMeasured || (f.Infinite.Base.Infinite() && f.Infinite.New.Infinite()) {

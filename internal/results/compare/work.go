@@ -51,8 +51,8 @@ func (c *comparison) differences(factsOf func(*comparedRun) []runFact) []Differe
 		base := valuesByName[name][0]
 		new := valuesByName[name][1]
 
-		// Logs of the same requests may use several seeds, so a fact may have several values as long as both sides have
-		// the same ones.
+		// Logs of the same requests may use several seeds,
+		// so a fact may have several values as long as both sides have the same ones.
 		seedsOfLogs := c.Base.Log && c.New.Log && c.overlap.sameRequests
 		alike := (len(base) == 1 || seedsOfLogs) &&
 			slices.Equal(slices.Sorted(slices.Values(base)), slices.Sorted(slices.Values(new)))
@@ -63,7 +63,6 @@ func (c *comparison) differences(factsOf func(*comparedRun) []runFact) []Differe
 	return differences
 }
 
-// joinFew joins at most three values.
 func joinFew(values []string) string {
 	if len(values) > 3 {
 		values = append(values[:3:3], "…")

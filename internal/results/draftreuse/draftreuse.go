@@ -2,8 +2,8 @@
 //
 // Some kinds of speculative decoding draft from the outputs of earlier requests: llama.cpp's ngram-mod, vLLM's suffix
 // decoding and SGLang's NGRAM. Such a server accepts more drafts once it has seen the work, and is then faster than it
-// would be on new work. A [Run] counts the draft tokens accepted in one repetition, and in the earlier passes over the
-// same work.
+// would be on new work. A [Run] counts the draft tokens accepted in one repetition,
+// and in the earlier passes over the same work.
 package draftreuse
 
 import (

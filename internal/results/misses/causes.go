@@ -56,8 +56,8 @@ type Miss struct {
 	task   *lateTask // nil unless tasks decide the attainment
 }
 
-// maxSampledMisses limits the misses that are examined. A sample of 1,000 gives fractions within about 3 percentage
-// points.
+// maxSampledMisses limits the misses that are examined.
+// A sample of 1,000 gives fractions within about 3 percentage points.
 const maxSampledMisses = 1000
 
 // Misses returns the misses that completed, or an even sample of them.
@@ -124,7 +124,6 @@ type callDelay struct {
 	causes           []Cause   // those that hold, by priority; Load if there is no other
 }
 
-// causeTester tests which causes hold for each delay.
 type causeTester struct {
 	*Run
 	faultsMatter bool

@@ -145,8 +145,8 @@ type diagnosis struct {
 	evidence       map[Cause]float64
 }
 
-// Explain names the causes of the misses in sample, which is the result of [Run.Misses]. Call Explain only once for a
-// run.
+// Explain names the causes of the misses in sample, which is the result of [Run.Misses].
+// Call Explain only once for a run.
 func (r *Run) Explain(sample []*Miss) *Explanation {
 	counts, ofTasks := r.decidingCounts()
 	result := &Explanation{

@@ -64,7 +64,6 @@ func (w prefillWork) plus(o prefillWork, sign float64) prefillWork {
 	}
 }
 
-// callLoad is a number of calls and the sum of their tokens.
 type callLoad struct{ calls, tokens float64 }
 
 func (l callLoad) plus(o callLoad, sign float64) callLoad {
@@ -125,7 +124,6 @@ func (s *callSpans) loadBefore(atMs float64) callLoad {
 	return s.loadDuring(justBefore(atMs), justBefore(atMs))
 }
 
-// fleet holds the pools and ranks that served calls.
 type fleet struct {
 	pools []*pool
 	ranks map[rankKey]*rank
@@ -299,8 +297,8 @@ func (p *pool) peakSize() (n int) {
 	return n
 }
 
-// sizeAt returns the pool's number of ranks at a time. If the fleet scaled, a rank counts from its first call to its
-// last.
+// sizeAt returns the pool's number of ranks at a time.
+// If the fleet scaled, a rank counts from its first call to its last.
 func (p *pool) sizeAt(atMs float64) (n int) {
 	if p.fixedSize > 0 {
 		return p.fixedSize

@@ -198,7 +198,6 @@ func (c *Call) moveLoadOutOfPrefill(loadMs float64) {
 	prefill.assign(partOthersPrefill, prefill.leftMs)
 }
 
-// add adds other[first:end] × factor to t.
 func (t *partTimes) add(other *partTimes, first, end latencyPart, factor float64) {
 	for p := first; p < end; p++ {
 		t[p] += float64(other[p] * factor)
@@ -246,8 +245,8 @@ func (parts Parts) MarshalJSON() ([]byte, error) {
 	return object.MarshalJSON()
 }
 
-// meanParts turns times that were summed over n calls or tasks into means, the longest first. Parts with the same key
-// are merged.
+// meanParts turns times that were summed over n calls or tasks into means, the longest first.
+// Parts with the same key are merged.
 func (t *partTimes) meanParts(n int64) (parts Parts, totalMs float64) {
 	const minMs = 1e-6 // times are whole nanoseconds
 	for p, sum := range t {

@@ -32,8 +32,8 @@ func (r *Run) Played(t trace.Trace) (_ trace.Trace, err error) {
 	return workload.Scaled(t, stored.Arrival, workload.Limits{}, r.Info.Seed)
 }
 
-// repeatedTasks returns the first round of a repeated trace, and the tasks of later rounds that have a completed call
-// in the run.
+// repeatedTasks returns the first round of a repeated trace,
+// and the tasks of later rounds that have a completed call in the run.
 func (r *Run) repeatedTasks(t trace.Trace, joinsSessions bool) (_ trace.Trace, err error) {
 	if joinsSessions {
 		t, err = transform.JoinSessions(t)
@@ -64,8 +64,8 @@ func (r *Run) repeatedTasks(t trace.Trace, joinsSessions bool) (_ trace.Trace, e
 	}, nil
 }
 
-// positionsIn lists the positions, for [transform.Pool.Repeated], of the whole first round and of the run's tasks in
-// later rounds.
+// positionsIn lists the positions, for [transform.Pool.Repeated],
+// of the whole first round and of the run's tasks in later rounds.
 func (r *Run) positionsIn(pool *transform.Pool) (positions []int) {
 	indexByID := map[string]int{}
 	for i := range pool.Len() {

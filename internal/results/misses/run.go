@@ -145,8 +145,8 @@ func tailOf(d metrics.Distribution, name string) (*float64, string) {
 	return &d.P99, "p99 of " + name
 }
 
-// Assumed reports whether Target was derived from the run's latencies, because neither the caller nor the run had an
-// SLO.
+// Assumed reports whether Target was derived from the run's latencies,
+// because neither the caller nor the run had an SLO.
 func (r *Run) Assumed() bool { return r.targetIsAssumed }
 
 // Live reports whether the run was measured on servers.
@@ -333,8 +333,8 @@ func countMisses(calls []*Call, m metrics.Measurement) missCounts {
 	return n
 }
 
-// lowestClass returns the class with the lowest attainment. It returns zero counts unless classes have their own
-// targets.
+// lowestClass returns the class with the lowest attainment.
+// It returns zero counts unless classes have their own targets.
 func (r *Run) lowestClass() (name string, lowest missCounts) {
 	if r.Target.OwnTargets() == nil {
 		return "", missCounts{}
@@ -352,8 +352,8 @@ func (r *Run) lowestClass() (name string, lowest missCounts) {
 func (r *Run) AnyMissed() bool { return r.countCalls().numMissed > 0 }
 
 // decidingCounts returns the counts that decide the attainment. These are the tasks' counts if their attainment is
-// lower, if no call was measured, or if only tasks have bounds and no call missed. Otherwise they are the calls'
-// counts.
+// lower, if no call was measured, or if only tasks have bounds and no call missed.
+// Otherwise they are the calls' counts.
 func (r *Run) decidingCounts() (n missCounts, ofTasks bool) {
 	n = r.countCalls()
 	t := r.tasks

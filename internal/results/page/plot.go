@@ -21,8 +21,8 @@ type Plot struct {
 	Empty  string   `json:"-"` // shown if there are no series
 }
 
-// Rule is a labelled line across a plot. It does not affect the range of its axis, and is not drawn beyond the axis's
-// end.
+// Rule is a labelled line across a plot. It does not affect the range of its axis,
+// and is not drawn beyond the axis's end.
 type Rule struct {
 	Label string
 	At    float64
@@ -37,8 +37,8 @@ type Axis struct {
 	// to the data.
 	From float64 `json:"from"`
 	To   float64 `json:"to"`
-	// Max, if positive, fixes a linear axis from From to Max. Lines are clipped to that range, and marks outside it are
-	// left out.
+	// Max, if positive, fixes a linear axis from From to Max.
+	// Lines are clipped to that range, and marks outside it are left out.
 	Max float64 `json:"-"`
 }
 

@@ -27,7 +27,6 @@ type Table struct {
 	HoldsCautions bool
 }
 
-// findingsIn returns the findings of all tables, and where the texts of their notes are.
 func findingsIn(tables []Table) (findings metrics.Findings, notesIn string) {
 	for _, t := range tables {
 		findings.Join(t.Findings...)

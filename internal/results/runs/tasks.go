@@ -118,8 +118,8 @@ func (r *Run) Tasks() ([]Task, error) {
 		isUnmeasured := outlasted || isPartial || table.NormalizeBool(measured.At(i)) == "false"
 		leftOut := task.Completed && isUnmeasured
 
-		// With an SLO for tasks, the start time decides. In older run folders, the column "measured" marks a different
-		// set of tasks.
+		// With an SLO for tasks, the start time decides. In older run folders,
+		// the column "measured" marks a different set of tasks.
 		if hasSLO {
 			task.Judged = !resumed && StartsInside(window, &summary, file.Numbers("start_ms")[i])
 			leftOut = !task.Judged

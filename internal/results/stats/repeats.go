@@ -61,8 +61,8 @@ func permutationTest(a, b []float64, seed uint64) float64 {
 		return numExtreme / n
 	}
 
-	// Sample the arrangements by a partial Fisher–Yates shuffle. The observed arrangement counts as one more sample, so
-	// p is never 0.
+	// Sample the arrangements by a partial Fisher–Yates shuffle.
+	// The observed arrangement counts as one more sample, so p is never 0.
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range numSampledArrangements {
 		for i := range a {

@@ -9,8 +9,8 @@ type Dependence struct {
 	Condition string `json:"condition,omitempty"`
 	// Settings holds the configuration keys that produce the case, if it makes the traffic easier.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Harder is set if the case can only need more GPUs or lower the highest load. Otherwise it can only do the
-	// reverse.
+	// Harder is set if the case can only need more GPUs or lower the highest load.
+	// Otherwise it can only do the reverse.
 	Harder bool `json:"harder"`
 	// Moves says that the answer changes by more than 15 %. If it does not, GPUs or Load repeats the answer.
 	Moves bool `json:"moves"`

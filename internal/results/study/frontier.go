@@ -30,8 +30,8 @@ type FrontierPoint struct {
 	MeanTTFTMs    *float64 `json:"mean_ttft_ms"`
 	Digest        string   `json:"digest"`
 
-	// The price of an output token includes InputPerOutput prompt tokens, of which the fraction CachedShare came from
-	// the cache.
+	// The price of an output token includes InputPerOutput prompt tokens,
+	// of which the fraction CachedShare came from the cache.
 	InputPerOutput *float64 `json:"input_tokens_per_output_token"`
 	CachedShare    *float64 `json:"cached_share"`
 }
@@ -97,8 +97,8 @@ func RoundSpeeds(fastest float64) (list []float64) {
 // ComparedSpeeds is how many of the [RoundSpeeds] are compared, from the fastest down.
 const ComparedSpeeds = 8
 
-// Pareto returns the items that no other item beats in both speed and cost, the slowest first. Of equal items it keeps
-// the first.
+// Pareto returns the items that no other item beats in both speed and cost, the slowest first.
+// Of equal items it keeps the first.
 func Pareto[T any](items []T, speedAndCost func(T) (speed, cost float64)) (unbeaten []T) {
 	fastestFirst := slices.SortedStableFunc(slices.Values(items), func(a, b T) int {
 		speedA, costA := speedAndCost(a)

@@ -104,8 +104,8 @@ func (t *Trial) StoredRanges() (e *metrics.Expected) {
 	return e
 }
 
-// Expected is like [Trial.Expected], but includes unchecked ranges if another row has confirmed them; see
-// [Row].KeepsUp.
+// Expected is like [Trial.Expected], but includes unchecked ranges if another row has confirmed them;
+// see [Row].KeepsUp.
 func (r *Row) Expected() *metrics.Expected {
 	if !r.KeepsUp {
 		return r.Trial.Expected()

@@ -30,8 +30,8 @@ type Recommendation struct {
 	Coverage *Coverage `json:"coverage,omitempty"` // nil unless a correction with terms applies
 
 	Router string `json:"router,omitempty"` // the real router that launch.sh starts in front of Best
-	// Command holds the shell commands with which launch.sh starts one instance of each pool. It is "" if an instance
-	// spans nodes.
+	// Command holds the shell commands with which launch.sh starts one instance of each pool.
+	// It is "" if an instance spans nodes.
 	Command string `json:"command,omitempty"`
 	// ServerCommand is the complete command, for the screen, if the fleet is a single process.
 	ServerCommand string `json:"-"`
@@ -92,8 +92,8 @@ type Fleet struct {
 	// Estimated reports that the metrics come from an excerpt of the traffic, or from a part of the fleet.
 	Estimated bool `json:"estimated,omitempty"`
 
-	// Unscaled reports that the user's current fleet has an autoscaler, but ran at a fixed size. It then gets no
-	// verdict.
+	// Unscaled reports that the user's current fleet has an autoscaler, but ran at a fixed size.
+	// It then gets no verdict.
 	Unscaled bool `json:"without_autoscaler,omitempty"`
 
 	Load *metrics.Load `json:"load,omitempty"`
@@ -168,15 +168,15 @@ type Confirmation struct {
 	// Lowest is the lowest attainment of the classes and the windows that the target names.
 	Lowest    *float64 `json:"lowest_attainment"`
 	Saturated bool     `json:"saturated"`
-	// LoadReached reports that the fleet meets the SLO on the repeated traffic, and that the repeats reached the full
-	// load.
+	// LoadReached reports that the fleet meets the SLO on the repeated traffic,
+	// and that the repeats reached the full load.
 	LoadReached bool `json:"load_reached"`
 	// These are the steady-state prices, while requests still arrive. The prices of a [Fleet] also include the time in
 	// which its last calls drain, but the best fleet takes the steady-state prices if they are clearly lower.
 	USDPerMillion       *float64 `json:"usd_per_million_output_tokens"`
 	USDPerMillionTokens *float64 `json:"usd_per_million_tokens"`
-	// Replaced is the fleet that won on the given traffic, but failed on the repeated traffic. Its metrics are from the
-	// given traffic.
+	// Replaced is the fleet that won on the given traffic, but failed on the repeated traffic.
+	// Its metrics are from the given traffic.
 	Replaced *Fleet `json:"replaced"`
 }
 
@@ -283,8 +283,8 @@ type Exclusion struct {
 	Advice advice.Advice `json:"advice,omitzero"`
 }
 
-// Edit describes the changes that make the user's deployment files run the best fleet. It holds none of the files'
-// text.
+// Edit describes the changes that make the user's deployment files run the best fleet.
+// It holds none of the files' text.
 type Edit struct {
 	Files   []string `json:"files"`
 	Written string   `json:"written,omitempty"` // the edited file

@@ -136,7 +136,6 @@ const ReuseColumn = summarykey.CacheHitRatio
 // LowestColumn follows the summary's metrics in results.csv. It holds [Score].Lowest.
 const LowestColumn = "lowest_attainment"
 
-// rowColumns returns the columns that a row has values for.
 func (r *Results) rowColumns(row *Row) (columns Object) {
 	for i, label := range row.Labels {
 		columns = append(columns, Member{r.Axes[i], LabelJSON(label)})
@@ -160,8 +159,8 @@ func (r *Results) rowColumns(row *Row) (columns Object) {
 		return columns
 	}
 
-	// A derived column replaces the summary's only if the row has a better estimate of the rate. It never replaces an
-	// axis.
+	// A derived column replaces the summary's only if the row has a better estimate of the rate.
+	// It never replaces an axis.
 	for _, m := range tokenColumns(columns.number, row.TokensPerS) {
 		switch i := slices.IndexFunc(columns, func(other Member) bool { return other.Key == m.Key }); {
 		case i < 0:
@@ -261,8 +260,8 @@ func (r Record) Number(column string) float64 {
 	return v
 }
 
-// Records returns the rows as [ReadRecords] would read them, but only with the axes, the [TrialColumns] and the columns
-// in metricKeys.
+// Records returns the rows as [ReadRecords] would read them, but only with the axes,
+// the [TrialColumns] and the columns in metricKeys.
 func (r *Results) Records(metricKeys ...string) []Record {
 	columns := slices.Concat(r.Axes, TrialColumns, metricKeys)
 	records := make([]Record, len(r.Rows))

@@ -8,8 +8,8 @@ import (
 )
 
 // ApplyVerdict caps the weight of each finding. If a void finding remains, the best fleet is no answer: it moves from
-// Best to Closest, and gets no margin, purchase or edit. Otherwise it gets its steady-state prices, if those are
-// clearly lower.
+// Best to Closest, and gets no margin, purchase or edit.
+// Otherwise it gets its steady-state prices, if those are clearly lower.
 //
 // A search calls it once its winner is confirmed, and a reader calls it on a stored result, which an
 // older version may have written. A second call changes nothing.

@@ -70,8 +70,8 @@ func PlaceTask(t *trace.Task, speedup float64, observed map[string]Observed) Tas
 		return firstDelayMs
 	}
 
-	// Place the nodes twice. With a release at 0, the delay of the first observed node gives the task's real release
-	// time.
+	// Place the nodes twice. With a release at 0, the delay of the first observed node gives the
+	// task's real release time.
 	place(max(0, place(0)))
 
 	placed := Task{ID: t.ID}

@@ -117,8 +117,8 @@ func (p *Process) takeLane(start, end float64) int {
 }
 
 // writeSlice writes an interval. Perfetto does not support slices that overlap without nesting (google/perfetto#4280).
-// The duration is therefore the difference of the rounded end and start, so that rounding cannot make adjacent slices
-// overlap.
+// The duration is therefore the difference of the rounded end and start,
+// so that rounding cannot make adjacent slices overlap.
 func (p *Process) writeSlice(track int, category, name string, start, end float64, args string) {
 	from := metrics.Nanoseconds(start)
 	ns := metrics.Nanoseconds(end) - from

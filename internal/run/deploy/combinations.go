@@ -7,7 +7,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// refusedCombination is a set of traits that an engine refuses together.
 type refusedCombination struct {
 	engineFunc string // the engine's function that refuses
 	traits     []trait

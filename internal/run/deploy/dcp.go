@@ -31,8 +31,8 @@ func (d *Deployment) Stated() engine.Settings {
 // kv_cache_configurator.py). [Deployment.Stated] undoes this.
 func (d *Deployment) scaleBlockSizeByDCP() { d.Engine.BlockSize *= d.Engine.DCP() }
 
-// attentionKinds holds the properties of a model that decide whether it supports DCP. The zero value means an unknown
-// model.
+// attentionKinds holds the properties of a model that decide whether it supports DCP.
+// The zero value means an unknown model.
 type attentionKinds struct {
 	modelName, family     string
 	gqaLayers             []*arch.Attention

@@ -27,8 +27,8 @@ type LayoutSearch[L any] struct {
 	Errors  []error
 }
 
-// Starting yields the layouts in which the server starts, in order. It resolves each layout only when the iteration
-// reaches it.
+// Starting yields the layouts in which the server starts, in order.
+// It resolves each layout only when the iteration reaches it.
 func (s *LayoutSearch[L]) Starting(layouts []L) iter.Seq[L] {
 	return func(yield func(L) bool) {
 		for _, layout := range layouts {

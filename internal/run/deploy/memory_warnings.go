@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// estimateErrorBytes is the usual error in the estimated memory of everything but the KV cache, and so in the size of
-// the cache.
+// estimateErrorBytes is the usual error in the estimated memory of everything but the KV cache,
+// and so in the size of the cache.
 const estimateErrorBytes = 1e9
 
 // addMemoryWarnings adds findings where the simulated weights, states or KV cache may differ much from the server's.

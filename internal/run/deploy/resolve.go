@@ -274,8 +274,8 @@ func (r *resolver) tokenBudgetSetting() gpuSetting[int] {
 	return newGPUSetting(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
 }
 
-// chooseDefaults returns the values that the server would choose for the zero fields of explicit, given the role of its
-// pool.
+// chooseDefaults returns the values that the server would choose for the zero fields of explicit,
+// given the role of its pool.
 func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.Settings) (predict.Choice, error) {
 	l := r.Latency
 	l.TextOnly = l.TextOnly || r.poolRole == metrics.DecodePool // a decode pool encodes no images

@@ -117,8 +117,8 @@ func (d *Deployment) checkVLLM(refusals *refusalList) {
 	}
 }
 
-// ContextThatFits returns the [Deployment.LoweredContext] if vLLM's cache is too small for the configured context, and
-// otherwise 0.
+// ContextThatFits returns the [Deployment.LoweredContext] if vLLM's cache is too small for the
+// configured context, and otherwise 0.
 func (d *Deployment) ContextThatFits() int {
 	if d.UnderVLLM() {
 		if maxTokens, isTooSmall := d.roomForContext(); isTooSmall {

@@ -92,8 +92,8 @@ func (q Question) checkpointSize() *study.ModelSize {
 	size.Cache = capacity.RequestBytes(unsharded, size.Context, 1)
 
 	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
-		// Only narrower formats are listed. Formats of the same width differ by their scales, which take less than a
-		// tenth.
+		// Only narrower formats are listed. Formats of the same width differ by their scales,
+		// which take less than a tenth.
 		if format.Bytes < 0.9*unsharded.Weights[arch.Experts].Bytes {
 			smaller := *unsharded
 			smaller.Weights = arch.Uniform(format)

@@ -91,8 +91,8 @@ func hasOtherSizes(name string, model *arch.Model) bool {
 	})
 }
 
-// weightsOfMXFP4 returns the bytes of a GGUF file of a model whose experts were released in MXFP4, or 0 if the size is
-// unknown.
+// weightsOfMXFP4 returns the bytes of a GGUF file of a model whose experts were released in MXFP4,
+// or 0 if the size is unknown.
 //
 // The K-quants and I-quants need rows that consist of whole blocks. The rows of gpt-oss do not, so its files keep the
 // experts in MXFP4, and the file's type applies to the other tensors (llama.cpp's issue 15117). The experts of other

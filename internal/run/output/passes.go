@@ -13,7 +13,6 @@ import (
 
 const passesFile = "passes.jsonl"
 
-// passFile writes the pass log.
 type passFile struct {
 	file      *rundir.File
 	instances []*passLines

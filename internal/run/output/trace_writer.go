@@ -23,7 +23,6 @@ type traceWriter struct {
 	timesByCall map[uint64]callTimes // offered calls, by hashed id
 }
 
-// callTimes holds a call's simulated times.
 type callTimes struct {
 	arrivalMs, firstTokenMs, endMs float64
 	acceptedTokens                 []int32 // tokens per pass; nil without speculation
@@ -100,8 +99,8 @@ func (w *traceWriter) write() error {
 }
 
 // estimateStarts estimates when each task of a closed loop took its slot. That was no later than the task's own calls,
-// and no later than the calls of later tasks, because slots are taken in trace order. The written tasks thus keep their
-// order.
+// and no later than the calls of later tasks, because slots are taken in trace order.
+// The written tasks thus keep their order.
 func (w *traceWriter) estimateStarts() ([]float64, error) {
 	var starts []float64
 	lastMs := 0.0
@@ -152,7 +151,6 @@ func (w *traceWriter) retime(t *trace.Task) {
 	}
 }
 
-// scaleDelays applies the speedup to a node's delays.
 func (w *traceWriter) scaleDelays(n *trace.Node) {
 	n.NotBeforeMs /= w.speedup
 	n.DurationMs /= w.speedup

@@ -8,7 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// routeBucketMessage asks for a bucket.
 type routeBucketMessage struct {
 	Type    string        `json:"type"`
 	Request request       `json:"request"`

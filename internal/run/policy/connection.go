@@ -188,7 +188,6 @@ func excerpt(line []byte) string {
 	return "'" + strings.ToValidUTF8(string(line), "?") + "'"
 }
 
-// tailBuffer keeps the last bytes written to it.
 type tailBuffer struct{ last []byte }
 
 func (t *tailBuffer) Write(b []byte) (int, error) {

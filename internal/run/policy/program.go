@@ -36,7 +36,6 @@ var needsByName = map[string]routing.Needs{
 	"hold": routing.FirstToken | routing.Ends, "priority": 0,
 }
 
-// keyTypes are the types that a key may have.
 var keyTypes = map[string]reflect.Type{
 	"number":  reflect.TypeFor[float64](),
 	"integer": reflect.TypeFor[int](),

@@ -242,8 +242,8 @@ func (p *placement) decide(r *routing.Request, v routing.View) (*routeAnswer, er
 	return nil, p.process.fail(fmt.Errorf("asked %d questions without a choice", maxQuestions))
 }
 
-// acceptChoice validates a program's choice and converts it. It logs the scores and the priority in d, which may be
-// nil.
+// acceptChoice validates a program's choice and converts it.
+// It logs the scores and the priority in d, which may be nil.
 func (p *placement) acceptChoice(answer *choice, row int32, d *routing.Decision) (c routing.Choice, err error) {
 	switch {
 	case answer.Instance == nil:

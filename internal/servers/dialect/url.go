@@ -14,8 +14,8 @@ var (
 )
 
 // WithScheme completes an address such as localhost:8000. A domain name without a port gets https, so that the key of a
-// hosted API is not sent in the clear. A URL with a scheme is only trimmed, and so is text that is no address, such as
-// a single word.
+// hosted API is not sent in the clear. A URL with a scheme is only trimmed,
+// and so is text that is no address, such as a single word.
 func WithScheme(address string) string {
 	address = strings.TrimSpace(address)
 	parts := bareAddress.FindStringSubmatch(address)

@@ -1,7 +1,7 @@
 package enginelog
 
-// This file has the rules that turn an engine's counts into requests and cache hits. They apply to both logs and
-// metrics.
+// This file has the rules that turn an engine's counts into requests and cache hits.
+// They apply to both logs and metrics.
 
 // CancelCounter counts the requests that clients have cancelled, which vLLM does not count as finished (vLLM's issue
 // 55634). It uses two lower bounds on the total of ended requests: the finished requests, and the begun requests less

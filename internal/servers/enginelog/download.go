@@ -112,8 +112,8 @@ func eachRecord(head []byte, text io.Reader, read func(logRecord) error) error {
 }
 
 // findTable returns the text from a table's header on, with the separator, or nil if there is no table. A header that
-// follows a title or has unusual spacing must name a column of log lines, since any sentence with a comma could pass
-// for a header.
+// follows a title or has unusual spacing must name a column of log lines,
+// since any sentence with a comma could pass for a header.
 func findTable(text []byte) (fromHeader []byte, separator byte) {
 	if header := tableHeader.FindSubmatch(text); header != nil {
 		return text[bytes.Index(text, header[1]):], cmp.Or(string(header[2]), ",")[0]

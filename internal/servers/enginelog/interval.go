@@ -6,8 +6,8 @@ import (
 	"regexp"
 )
 
-// countRequests completes the request counts of a sample of vLLM, and returns how many requests its engine has
-// admitted.
+// countRequests completes the request counts of a sample of vLLM,
+// and returns how many requests its engine has admitted.
 func (s *Server) countRequests(sample *Sample) (admitted float64) {
 	src := sample.Source
 
@@ -127,8 +127,8 @@ func (src *Source) countTransferredTokens(s *Sample, admitted float64) (tokens f
 // cacheLookups are the prefix cache lookups of one line. tokens counts the logged prompt tokens.
 type cacheLookups struct{ requests, tokens, hits float64 }
 
-// hitRateWindow holds the requests that vLLM's hit rate covers (CachingMetrics), while the throughput covers only one
-// line.
+// hitRateWindow holds the requests that vLLM's hit rate covers (CachingMetrics),
+// while the throughput covers only one line.
 type hitRateWindow struct {
 	lines     []cacheLookups
 	isUnknown bool // the window has requests that the log does not show

@@ -163,8 +163,8 @@ type Server struct {
 	Start
 	Counts
 	FromStart bool // the log has all its requests
-	// Mixed is set if several servers log under this name, which may be empty. The source of each sample is then a
-	// guess.
+	// Mixed is set if several servers log under this name, which may be empty.
+	// The source of each sample is then a guess.
 	Mixed bool
 	// Further counts the servers beyond the first that its mixed lines show.
 	Further int
@@ -213,13 +213,13 @@ type Sample struct {
 	Delayed  bool    // requests wait long, in a standing queue, or for an unknown time
 	// DecodeOnly reports that the same requests were decoded since the line before, and nothing else was done.
 	DecodeOnly bool
-	// Interrupted reports that several requests ran throughout the interval, beside a prefill that is still in
-	// progress.
+	// Interrupted reports that several requests ran throughout the interval,
+	// beside a prefill that is still in progress.
 	Interrupted bool
 	// Blocked reports that requests waited throughout the interval, although no prompt was computed.
 	Blocked bool
-	// Stuck reports that the engine had requests throughout the interval, but computed no token and its cache did not
-	// change.
+	// Stuck reports that the engine had requests throughout the interval,
+	// but computed no token and its cache did not change.
 	Stuck bool
 	// Recounted reports that the hit rate has moved in a Blocked interval. Before its pull request 48860, vLLM counted
 	// each attempt to admit a request as a cache lookup. It makes no attempts at max_num_seqs.

@@ -42,8 +42,8 @@ func Is(head []byte) bool {
 	})
 }
 
-// Read reads a log, which may be compressed. It calls onSample, if not nil, for the samples of all starts of all
-// servers.
+// Read reads a log, which may be compressed. It calls onSample, if not nil,
+// for the samples of all starts of all servers.
 func Read(name string, stream io.Reader, onSample func(Sample) error) (*Log, error) {
 	r := newReader(name)
 	r.onSample = onSample

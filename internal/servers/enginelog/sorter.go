@@ -123,8 +123,8 @@ type runCursor[Line any] struct {
 	rest *gob.Decoder
 }
 
-// enqueueNext reads a run's next line, if any, and inserts the run into queue, which is sorted with the earliest line
-// last.
+// enqueueNext reads a run's next line, if any, and inserts the run into queue,
+// which is sorted with the earliest line last.
 func (s *lineSorter[Line]) enqueueNext(queue []runCursor[Line], run *gob.Decoder) []runCursor[Line] {
 	cursor := runCursor[Line]{rest: run}
 	err := run.Decode(&cursor.next)

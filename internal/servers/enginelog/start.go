@@ -158,8 +158,8 @@ func (r *logReader) restartServer(old *Server, engine string) *Server {
 func (r *logReader) finish() *Log {
 	log := &r.log
 
-	// Choose the last start, preferably one with arguments. A replica that is still starting does not replace a ready
-	// one.
+	// Choose the last start, preferably one with arguments.
+	// A replica that is still starting does not replace a ready one.
 	for _, server := range r.servers {
 		r.closeServer(server, false)
 		server.Stated = pythonObject("(" + server.scatteredArgs + ")")

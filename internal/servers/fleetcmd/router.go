@@ -145,8 +145,8 @@ func EndpointPicker(declaredAt script.Word) *Router {
 	}
 }
 
-// Proxy returns an HTTP proxy that balances like the given cluster.router.mode. declaredAt locates the proxy in the
-// user's files.
+// Proxy returns an HTTP proxy that balances like the given cluster.router.mode.
+// declaredAt locates the proxy in the user's files.
 func Proxy(name, mode string, declaredAt script.Word) *Router {
 	return &Router{
 		program:     &routerProgram{name: name, defaultPolicy: mode, modeByPolicy: map[string]string{mode: mode}},

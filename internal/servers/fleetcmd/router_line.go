@@ -66,8 +66,8 @@ func (p *routerProgram) policyOf(mode string) string {
 // HasPolicy reports whether the engines' routers have a policy for a mode.
 func HasPolicy(mode string) bool { return gatewayProgram(routing.VLLMRouter).policyOf(mode) != "" }
 
-// ThresholdsConflict reports whether the modes of two pools need different values of --cache-threshold, which a router
-// has only once.
+// ThresholdsConflict reports whether the modes of two pools need different values of --cache-threshold,
+// which a router has only once.
 func ThresholdsConflict(a, b string) bool {
 	return (a == cacheAware && b == leastLoaded) || (a == leastLoaded && b == cacheAware)
 }
@@ -78,8 +78,8 @@ type Route struct {
 	Settings routing.Settings
 	Ranks    int // data-parallel ranks of each server
 
-	// Servers holds the URLs as words of the script. The URL of an SGLang prefill server is followed by its bootstrap
-	// port.
+	// Servers holds the URLs as words of the script. The URL of an SGLang prefill server is
+	// followed by its bootstrap port.
 	Servers []string
 }
 
@@ -104,8 +104,8 @@ var adviceByMode = map[string]string{
 	"llm_d":     "put llm-d's endpoint picker before the servers, with an InferencePool",
 }
 
-// NewRouterLine returns the command of the router in front of one pool, or of a prefill and a decode pool. userRouter
-// may be nil.
+// NewRouterLine returns the command of the router in front of one pool, or of a prefill and a decode pool.
+// userRouter may be nil.
 func NewRouterLine(variables *servercmd.Variables, routes []Route, userRouter *Router) (line RouterLine) {
 	routes = slices.Clone(routes)
 	for i := range routes {
@@ -299,7 +299,6 @@ func (r *RouterLine) rankArgs(program *routerProgram, routes []Route) []string {
 	return []string{"--" + program.ranksFlag, fmt.Sprint(first)}
 }
 
-// workerArgs returns the flags that list the servers.
 func (r *RouterLine) workerArgs(gateway gatewaySyntax, routes []Route) []string {
 	if len(routes) == 1 {
 		return append([]string{"--worker-urls"}, routes[0].Servers...)
@@ -322,8 +321,8 @@ func (r *RouterLine) workerArgs(gateway gatewaySyntax, routes []Route) []string 
 	return args
 }
 
-// scriptManagedFlag matches the router flags that a launch script decides itself, such as addresses, server lists and
-// policies.
+// scriptManagedFlag matches the router flags that a launch script decides itself, such as addresses,
+// server lists and policies.
 var scriptManagedFlag = regexp.MustCompile(
 	`^(host|port|prometheus-(host|port)|worker-.*|(prefill|decode)(-.*)?|policy|.*pd-.*|mini-lb|kv-.*|api-key|` +
 		`.*discovery.*|selector|dp-aware|intra-node-.*|cache-threshold|balance-.*|eviction-.*|max-tree-size|)$`)

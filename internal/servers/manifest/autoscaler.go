@@ -37,7 +37,6 @@ func (a *Autoscaler) Varies() bool {
 	return a != nil && (a.maxReplicas == 0 || a.minReplicas != a.maxReplicas)
 }
 
-// clampReplicas limits a replica count to the autoscaler's bounds.
 func (a *Autoscaler) clampReplicas(replicas int) int {
 	return min(max(replicas, a.minReplicas), cmp.Or(a.maxReplicas, maxCount))
 }
@@ -50,7 +49,6 @@ const (
 
 var errOtherAutoscaler = errors.New("only a HorizontalPodAutoscaler or a ScaledObject of KEDA is modelled")
 
-// findAutoscaler returns the workload's autoscaler, or nil.
 func (w *workload) findAutoscaler() *Autoscaler {
 	target := w.replicaOwner.object
 	scalers := lists.Filter(target.allObjects.objects, func(o *manifestObject) bool { return o.isAutoscalerOf(target) })
@@ -291,8 +289,8 @@ func (q promQuery) isSimulated(metricType string) bool {
 	return q.aggregation == "sum" || q.aggregation == ""
 }
 
-// kedaTrigger reads a Prometheus trigger of a ScaledObject. It returns the zero value for a trigger that is not
-// simulated.
+// kedaTrigger reads a Prometheus trigger of a ScaledObject.
+// It returns the zero value for a trigger that is not simulated.
 func kedaTrigger(item yamlNode) (t fleet.Trigger) {
 	metadata, metricType := item.get("metadata"), cmp.Or(item.get("metricType").text(), "AverageValue")
 	q := queryOf(item)

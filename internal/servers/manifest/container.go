@@ -263,7 +263,6 @@ func (c *container) locateError(err error) error {
 	return c.doc.errorAt(offset, err)
 }
 
-// folder returns the directory of the container's file.
 func (c *container) folder() string {
 	name, _ := c.doc.locate(c.offset())
 	return filepath.Dir(name)

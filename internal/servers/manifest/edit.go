@@ -42,8 +42,8 @@ var ErrNotEditable = errors.New(
 	"the changed text does not read back as that fleet, as happens if several servers share an anchor or a variable")
 
 // Edit changes the counts, GPUs and flags of the pools to their targets, and nothing else. The text begins with
-// comments that list the manual steps: those that Edit finds, and then byHand. With [ErrNotEditable], the result has no
-// text.
+// comments that list the manual steps: those that Edit finds, and then byHand.
+// With [ErrNotEditable], the result has no text.
 func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 	var firstAttempt *Edit
 	// The first attempt replaces each value where it is defined, which may be in an anchor or a variable. If something
@@ -369,8 +369,8 @@ func (e *editor) setGPUCount(pool *servercmd.Pool, site *Site, gpu *hardware.GPU
 		e.addManualStep(cmp.Or(int(pin.From), leader.offset()), "list %s for each server", human.Plural(want, "device"))
 	}
 
-	// The count can be edited only if the files state it, the pod runs a single server, and the present pods can hold
-	// the GPUs.
+	// The count can be edited only if the files state it, the pod runs a single server,
+	// and the present pods can hold the GPUs.
 	sharesPod := first.serversPerReplica > 1 || len(leader.Pools) > 1
 	if fits := site.Holds(gpu, want); leader.gpuCounts() == nil || sharesPod || !fits {
 		step := fmt.Sprintf("give each %s %s", strings.TrimSpace(pool.Role+" server"), human.Plural(want, "GPU"))
@@ -446,7 +446,6 @@ func (e *editor) readsBack(text string) bool {
 	return true
 }
 
-// countsSignature returns the container's replica and GPU counts as a string for comparison.
 func (c *container) countsSignature() string {
 	counts, _ := c.replicaCounts()
 	var values []int

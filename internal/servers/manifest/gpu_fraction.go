@@ -10,8 +10,8 @@ import (
 )
 
 // fractionResource and fractionLabel match a "KEY=VALUE" in lower case that gives a pod less than a GPU. The names come
-// from NVIDIA's and AMD's device plugins, HAMi, Volcano, Koordinator, KAI and the clouds of Alibaba, Tencent, Google
-// and Amazon.
+// from NVIDIA's and AMD's device plugins, HAMi, Volcano, Koordinator, KAI and the clouds of Alibaba,
+// Tencent, Google and Amazon.
 var (
 	fractionResource = regexp.MustCompile(`^nvidia\.com/(mig-|.*\.shared=)|^amd\.com/[cdqt]px|/.*(gpu[-.]?(mem|core)|vgpu|vcuda|qgpu)|(^|/)gpu=(0?\.\d|\d{1,3}m$)`)
 	fractionLabel    = regexp.MustCompile(
@@ -60,7 +60,6 @@ func (c *container) gpuFractionCause(allContainers []*container) string {
 // mpsPercentVariable limits a process to a part of a GPU's processors.
 const mpsPercentVariable = "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE"
 
-// annotations returns the annotations of the container's pod.
 func (c *container) annotations() (entries []mappingEntry) {
 	for key, value := range c.getNearest("metadata", "annotations").entries() {
 		entries = append(entries, mappingEntry{key, value})

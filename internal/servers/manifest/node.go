@@ -115,7 +115,6 @@ func (n yamlNode) get(path ...string) yamlNode {
 	return n
 }
 
-// containsMatch reports whether a scalar in the value matches a pattern.
 func (n yamlNode) containsMatch(pattern *regexp.Regexp) bool {
 	if n.raw == nil {
 		return false
@@ -177,8 +176,8 @@ func (s *sourceText) chargeExpansion(bytes int) bool {
 func isSpace(b byte) bool { return b == ' ' || b == '\t' || b == '\n' || b == '\r' }
 
 // alignScalar returns the span in text of each byte of a scalar's value, and the scalar's end. The scalar begins at
-// offset. One scan is enough, because every YAML style keeps the order of the characters, and changes only escapes and
-// white space.
+// offset. One scan is enough, because every YAML style keeps the order of the characters,
+// and changes only escapes and white space.
 func alignScalar(text string, offset int, value string, style yaml.Style) (spans []script.Span, end int) {
 	isDoubleQuoted, isSingleQuoted := style&yaml.DoubleQuotedStyle != 0, style&yaml.SingleQuotedStyle != 0
 

@@ -24,7 +24,6 @@ type manifestObject struct {
 
 type objectID struct{ kind, namespace, name string }
 
-// objectSet holds the objects of all files.
 type objectSet struct {
 	objects    []*manifestObject
 	byID       map[objectID]*manifestObject
@@ -203,8 +202,8 @@ func (m *nestedMapping) getNearest(path ...string) yamlNode {
 	return yamlNode{}
 }
 
-// enclosingNames lists the names of the mapping and its ancestors, innermost first. A mapping without a "name" goes by
-// its key.
+// enclosingNames lists the names of the mapping and its ancestors, innermost first.
+// A mapping without a "name" goes by its key.
 func (m *nestedMapping) enclosingNames() (names []string) {
 	for ancestor := range m.selfAndAncestors {
 		switch name := ancestor.get("name").text(); {

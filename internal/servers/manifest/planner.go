@@ -15,7 +15,6 @@ import (
 // PlannerProgram matches the module of NVIDIA Dynamo's Planner, or its earlier name, outside a comment.
 var PlannerProgram = regexp.MustCompile(`(?m)^([^#\n]*[\s/])?(dynamo\.planner|planner_sla)\b`)
 
-// startsPlanner reports whether a mapping is a container that runs the Planner.
 func startsPlanner(mapping *nestedMapping) bool {
 	namesPlanner := func(key string) bool { return mapping.get(key).containsMatch(PlannerProgram) }
 	return slices.ContainsFunc(commandKeys, namesPlanner) || mapping.runsImplicitly("planner", PlannerProgram)
@@ -86,8 +85,8 @@ func (d *Deployment) findPlanner(set *objectSet, chosen, servers []*container) {
 }
 
 // notePassivePlanner lists a Planner that only logs its decisions in [Deployment.Unread], and returns true for it.
-// After Dynamo 1.1, the key advisory replaced no_operation, so a later Planner with no_operation is active and gets a
-// note.
+// After Dynamo 1.1, the key advisory replaced no_operation,
+// so a later Planner with no_operation is active and gets a note.
 func (d *Deployment) notePassivePlanner(config gjson.Result, version dynamoVersion) (isPassive bool) {
 	switch {
 	case config.Get("advisory").Bool():

@@ -30,8 +30,8 @@ var defaultOnlySettings = strings.Fields(`min_gpu_budget=-1 enable_power_awarene
 	load_predictor_warmup_trace=null load_predictor_log1p=false kalman_q_level=1 kalman_q_trend=0.1 kalman_r=10 kalman_min_points=5
 	max_num_fpm_samples=64 fpm_sample_bucket_size=16 load_min_observations=5`)
 
-// plannerConfig returns a Planner's configuration. Its --config is either inline JSON, or the path of a JSON or YAML
-// file.
+// plannerConfig returns a Planner's configuration.
+// Its --config is either inline JSON, or the path of a JSON or YAML file.
 func (c *container) plannerConfig() (config gjson.Result, err error) {
 	words, _ := c.commandWords()
 	calls, _ := script.Run(words, c.env.Environment) // a command that cannot be read has no flags

@@ -10,7 +10,6 @@ import (
 // quantityForm matches a number, a prefix of its unit, and the "i" that makes the prefix binary.
 var quantityForm = regexp.MustCompile(`^(\+?[\d.]+(?:[eE][+-]?\d+)?) ?(?:([nu]|(?i:[kmgtpe]))([iI]?))?([bB]?)$`)
 
-// divisorBySuffix holds the suffixes of Kubernetes that divide a number.
 var divisorBySuffix = map[string]float64{"m": 1e3, "u": 1e6, "n": 1e9}
 
 // parseQuantity reads a quantity of Kubernetes (ParseQuantity in apimachinery), or a byte value of compose

@@ -86,7 +86,6 @@ type sourceText struct {
 	anchorBytes, variableBytes int
 }
 
-// fileExtent is the range of a file in the source.
 type fileExtent struct {
 	name     string
 	from, to int
@@ -103,8 +102,8 @@ func newSource(files []File) (*sourceText, error) {
 				Remedy(keepOneFleet)
 		}
 
-		// The first file decides the byte order mark and the line ends of an edit. Each later file starts a new YAML
-		// document.
+		// The first file decides the byte order mark and the line ends of an edit.
+		// Each later file starts a new YAML document.
 		text, hasBOM := bytes.CutPrefix(f.Text, []byte(byteOrderMark))
 		if i == 0 {
 			source.hasBOM = hasBOM
@@ -124,7 +123,6 @@ func newSource(files []File) (*sourceText, error) {
 	return source, nil
 }
 
-// locate returns the file and the line of an offset.
 func (s *sourceText) locate(offset int) (file string, line int) {
 	f := s.files[0]
 	for _, next := range s.files {
@@ -135,13 +133,11 @@ func (s *sourceText) locate(offset int) (file string, line int) {
 	return f.name, 1 + strings.Count(s.text[f.from:max(f.from, min(offset, f.to))], "\n")
 }
 
-// fileLine returns "FILE:LINE".
 func (s *sourceText) fileLine(offset int) string {
 	file, line := s.locate(offset)
 	return file + ":" + strconv.Itoa(line)
 }
 
-// errorAt puts the file and line of an offset before an error.
 func (s *sourceText) errorAt(offset int, err error) error {
 	return usererr.Of(err).At(s.fileLine(offset))
 }
@@ -297,8 +293,8 @@ func (s *sourceText) lineBounds(offset int) (from, to int) {
 	return from, len(s.text)
 }
 
-// describeLines names the lines of some offsets, such as "lines 23, 25". With several files, it writes FILE:LINE for
-// each.
+// describeLines names the lines of some offsets, such as "lines 23, 25".
+// With several files, it writes FILE:LINE for each.
 func (s *sourceText) describeLines(offsets ...int) string {
 	var names []string
 	for _, offset := range slices.Sorted(slices.Values(offsets)) {

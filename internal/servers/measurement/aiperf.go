@@ -21,7 +21,6 @@ type aiperfData struct {
 // aiperfTraces matches the formats and public data sets that can hold conversations or the hashes of shared blocks.
 var aiperfTraces = regexp.MustCompile(`trace|weka|multi_turn|dag_jsonl|exgentic|mt_bench|random_pool`)
 
-// readAIPerfPrompts reads what a summary and its input_config say of the prompts.
 func (r *benchmarkResult) readAIPerfPrompts(summary, config gjson.Result) {
 	data := aiperfData{Result: config.Get("datasets.0")}
 	data.isSynthetic = data.Get("type").Str == "synthetic"
@@ -108,8 +107,8 @@ func (d aiperfData) prefixReuse(meanInput float64) (reuse prefixReuse) {
 		reuse.sharingDataSet = multiTurnDataSet
 	}
 
-	// The length of a verbatim system prompt is not stated. It is what the measured input has beyond the configured
-	// lengths.
+	// The length of a verbatim system prompt is not stated.
+	// It is what the measured input has beyond the configured lengths.
 	systemTokens := positiveInt(d.Result, currentPath+"shared_system_length", legacyPath+"shared_system_prompt_length")
 	verbatim := enabledOptions(d.Result, "system_prompt", "system_prompt_file")
 	if userTokens := d.mean("prompts.isl"); len(verbatim) > 0 && userTokens > 0 &&

@@ -81,7 +81,6 @@ func (s *timeSet) coarseness() clockCoarseness {
 	}
 }
 
-// usableTimes returns t without the times that are too coarse.
 func (c clockCoarseness) usableTimes(t Times) Times {
 	if c.ttft {
 		t.TTFTMs = math.NaN()

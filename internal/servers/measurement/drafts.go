@@ -61,8 +61,8 @@ func draftsOfAIPerf(v gjson.Result) Drafts {
 		positiveNumber(v, "inter_chunk_latency.avg")/positiveNumber(v, "inter_token_latency.avg"))
 }
 
-// draftsOfAIPerfRecords is like [draftsOfAIPerf], but reads the first lines of profile_export.jsonl instead of a
-// summary.
+// draftsOfAIPerfRecords is like [draftsOfAIPerf],
+// but reads the first lines of profile_export.jsonl instead of a summary.
 func draftsOfAIPerfRecords(text []byte) Drafts {
 	const maxLines = 1000
 	var lengthSum, numWithDrafts, tokens, chunks float64

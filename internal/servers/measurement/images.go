@@ -22,8 +22,8 @@ import (
 type Images struct {
 	Count  int
 	Tokens int // of all images of a request together
-	// Rule gives the tokens of an image. It is nil if the servers take no images, or the user has said that there are
-	// none.
+	// Rule gives the tokens of an image. It is nil if the servers take no images,
+	// or the user has said that there are none.
 	Rule func(width, height int) int
 
 	inDataSet         bool           // the benchmark's data set has images

@@ -225,8 +225,8 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 		return nil, err
 	}
 
-	// If the run reports its cached tokens, the reuse is known. Otherwise, prompts with content may have had hits that
-	// nothing shows.
+	// If the run reports its cached tokens, the reuse is known.
+	// Otherwise, prompts with content may have had hits that nothing shows.
 	hadContent := slices.ContainsFunc(r.Info.Traces, func(t rundir.Trace) bool {
 		return !slices.Contains(lengthFormats, t.Format)
 	})

@@ -149,8 +149,8 @@ func (r benchmarkResult) rebuildLoad(name string, opts Options) (*Load, error) {
 	return load, nil
 }
 
-// generateParts gives a load the requests of a result, in several repetitions if they are few. For rerun, see
-// [Options].
+// generateParts gives a load the requests of a result, in several repetitions if they are few.
+// For rerun, see [Options].
 func (l *Load) generateParts(r *benchmarkResult, reuse prefixReuse, rerun bool) (err error) {
 	numRequests := min(r.numCompleted+r.numUnfinished, budgetCalls)
 	if r.numUnfinished > 0 { // Requests that were cut off are simulated as the last ones, but not compared.
@@ -292,8 +292,8 @@ func (p Pace) withStarts(part Part, requests []request, seed int64) (Part, error
 	return Part{trace.Of(part.Trace.Header(), calls...), workload.Defaults()}, err
 }
 
-// setRequestTimes keeps the times of a detailed result. It returns false, and changes nothing, if no request has usable
-// times.
+// setRequestTimes keeps the times of a detailed result.
+// It returns false, and changes nothing, if no request has usable times.
 func (l *Load) setRequestTimes(requests []request) bool {
 	var set timeSet
 	byID := map[string]Times{}
@@ -361,8 +361,8 @@ func (l lengthStats) atQuantile(quantile float64) int32 {
 }
 
 // evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more evenly than
-// random samples. Random samples would miss the median length by several percent, and so would the fitted correction
-// factor.
+// random samples. Random samples would miss the median length by several percent,
+// and so would the fitted correction factor.
 func evenQuantiles(i int) (first, second float64) {
 	const plastic = 1.324717957244746
 	_, first = math.Modf(0.5 + float64(i)/plastic)

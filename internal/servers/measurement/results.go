@@ -108,8 +108,8 @@ func readJSON(text []byte) (results []benchmarkResult) {
 	return results
 }
 
-// positiveNumber returns the first of the fields that is a number above 0, which may be infinite or in quotes,
-// or else 0.
+// positiveNumber returns the first of the fields that is a number above 0,
+// which may be infinite or in quotes, or else 0.
 func positiveNumber(v gjson.Result, paths ...string) float64 {
 	for _, path := range paths {
 		field := v.Get(path)

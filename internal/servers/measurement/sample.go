@@ -104,8 +104,8 @@ func (s *Sample) addUnsimulated() {
 }
 
 // Describe adds the measured and the simulated medians and attainment to the simulation's summary. If the measured
-// times are suspect, it adds a finding instead. wroteLog says that the simulated fleet is the one that wrote the
-// log.
+// times are suspect, it adds a finding instead. wroteLog says that the simulated fleet is the
+// one that wrote the log.
 func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
 	if warning := s.timeSet.warning(); warning.Text != "" {
 		summary.Findings.Add("times_in_doubt", "In the log, %s", warning.Message().OneLine())

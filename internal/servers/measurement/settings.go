@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// readAdjacentSettings reads the JSON or YAML file in which a tool keeps the settings of a result. A missing file is
-// not an error.
+// readAdjacentSettings reads the JSON or YAML file in which a tool keeps the settings of a result.
+// A missing file is not an error.
 func readAdjacentSettings(resultPath, name string) (gjson.Result, error) {
 	text, err := textfile.ReadFile(filepath.Join(filepath.Dir(resultPath), name))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -31,7 +31,6 @@ type missCounts struct {
 // failedTimes are the latencies of a failed request, which exceed every limit.
 var failedTimes = Times{math.Inf(1), math.Inf(1), math.Inf(1)}
 
-// countsFor returns the counts to which a request of a class belongs.
 func (c *sloComparison) countsFor(class string) *missCounts {
 	key := ""
 	if c.sla.OwnTargets() != nil {
@@ -52,8 +51,8 @@ func (m *missCounts) attainments() (logged, simulated float64) {
 	return logged, simulated
 }
 
-// differs reports whether one side has at least twice the misses of the other, and the gap is at least 10 requests and
-// 1 % of all.
+// differs reports whether one side has at least twice the misses of the other,
+// and the gap is at least 10 requests and 1 % of all.
 func (m *missCounts) differs() bool {
 	const minGap = 10
 	fewer := min(m.loggedMisses, m.simulatedMisses)

@@ -214,8 +214,8 @@ func (r *Reader) sourcesOfFile(name, path string) ([]*Source, error) {
 		return nil, traceErr
 	}
 
-	// Runs with the starts of all requests form one trace, unless the caller wants the stages. Several runs have no
-	// common pace.
+	// Runs with the starts of all requests form one trace, unless the caller wants the stages.
+	// Several runs have no common pace.
 	hasStarts := traceErr == nil &&
 		opened.Report().Untimed == 0 &&
 		!slices.ContainsFunc(results, func(r benchmarkResult) bool { return r.listsOnlySample })
@@ -277,7 +277,6 @@ var errNoText = usererr.New(
 
 const giveCompletedRequests = "Give a measurement in which some requests completed."
 
-// runName names run i of a file.
 func runName(file string, i, runs int) string {
 	if runs == 1 {
 		return file

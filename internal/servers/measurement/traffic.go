@@ -50,8 +50,8 @@ func (l *Load) Traffic(cachedFraction float64, routesAtRandom bool) map[string]a
 		keys["latency.routing"] = "random"
 	}
 
-	// If there are both a rate and a limit on concurrency, only one of them determines the load. Little's law says
-	// which.
+	// If there are both a rate and a limit on concurrency, only one of them determines the load.
+	// Little's law says which.
 	pace := l.Pace
 	requestMs := l.Medians.TTFTMs + float64(l.Medians.TPOTMs*stats.Mean(outputs))
 	staysBelowLimit := pace.Rate > 0 && pace.Rate*requestMs/1000 < float64(pace.Concurrency)

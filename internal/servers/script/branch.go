@@ -17,8 +17,8 @@ const exitChoice = -1
 // branch is a part of a script that may or may not run.
 type branch struct {
 	body []*syntax.Stmt
-	// isPerMachine is set if the script's argument selects the branch by a number. Each machine of a fleet runs one
-	// such branch.
+	// isPerMachine is set if the script's argument selects the branch by a number.
+	// Each machine of a fleet runs one such branch.
 	isPerMachine bool
 }
 
@@ -148,8 +148,8 @@ func (in *interpreter) readCase(c *syntax.CaseClause) {
 }
 
 // readLoopOnce reads one iteration of a loop whose number of iterations is unknown. It marks the calls that the loop
-// starts in the background as Repeated, unless the loop also waits for a process or kills one, as a loop that restarts
-// a server does.
+// starts in the background as Repeated, unless the loop also waits for a process or kills one,
+// as a loop that restarts a server does.
 func (in *interpreter) readLoopOnce(condition, body []*syntax.Stmt) {
 	outer := in.inBackground
 	in.inBackground = false // A loop that runs in the background still waits for its own commands.
@@ -215,8 +215,8 @@ var unknownList = regexp.MustCompile(`[*?{` + unknownStart + `]`)
 // RunTogether reports, for each call, whether it belongs to one consistent run of the script. Of branches that exclude
 // each other, it takes the first one with the most calls.
 func RunTogether(calls []Call) []bool {
-	// A call outside all branches that end the script belongs to the rest of the script, which is branch 0 of
-	// exitChoice.
+	// A call outside all branches that end the script belongs to the rest of the script,
+	// which is branch 0 of exitChoice.
 	pathOf := func(c Call) []branchID {
 		if slices.ContainsFunc(c.branchPath, func(id branchID) bool { return id.choice == exitChoice }) {
 			return c.branchPath

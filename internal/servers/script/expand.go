@@ -80,8 +80,8 @@ func (in *interpreter) expandWord(w *syntax.Word) []Word {
 	return splitter.words
 }
 
-// expandList expands a word that consists only of "$@" or "${NAME[@]}", quoted or not. The items keep their
-// [Word.Home].
+// expandList expands a word that consists only of "$@" or "${NAME[@]}", quoted or not.
+// The items keep their [Word.Home].
 func (in *interpreter) expandList(w *syntax.Word) (items []Word, ok bool) {
 	parts := w.Parts
 	quotes, quoted := parts[0].(*syntax.DblQuoted)
@@ -189,8 +189,8 @@ func (in *interpreter) expandParameter(p *syntax.ParamExp, quoted bool) Word {
 	}
 
 	value := joinSpaced(items)
-	// An unset variable is unknown if the environment may still set it, or if the expansion has no default or
-	// alternative.
+	// An unset variable is unknown if the environment may still set it,
+	// or if the expansion has no default or alternative.
 	undecided := IsUnknown(value.text) || (!set && (in.hasOpenEnv || p.Exp == nil))
 	if undecided && !set {
 		return Unknown(name)

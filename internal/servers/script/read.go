@@ -142,8 +142,8 @@ func Read(text string) ([]Call, error) {
 	return r.calls, r.err
 }
 
-// Run returns the calls that a command line makes: the calls of its script if it is "sh -c", or else the command
-// itself.
+// Run returns the calls that a command line makes: the calls of its script if it is "sh -c",
+// or else the command itself.
 func Run(words []Word, env Environment) ([]Call, error) {
 	r := newInterpreter(env)
 	r.followCall(words)
@@ -347,8 +347,8 @@ func Assignments(words []Word) map[string][]Word {
 	return variables
 }
 
-// followBuiltIn interprets the shell's built-in commands that affect which calls are found. It returns false for any
-// other command.
+// followBuiltIn interprets the shell's built-in commands that affect which calls are found.
+// It returns false for any other command.
 func (in *interpreter) followBuiltIn(name string, arguments []Word) bool {
 	switch name {
 	case "echo", "printf", ":": // their words only look like commands

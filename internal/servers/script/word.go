@@ -132,8 +132,8 @@ func joinSpaced(words []Word) Word {
 	return Join(pieces...)
 }
 
-// Holds reports whether w contains the first byte of value, judged by where that byte was written. Equal text is not
-// enough.
+// Holds reports whether w contains the first byte of value, judged by where that byte was written.
+// Equal text is not enough.
 func (w Word) Holds(value Word) bool {
 	return value.text != "" && slices.ContainsFunc(w.origins, func(o byteOrigin) bool {
 		isPlaced := o.pastePosition > 0 || o.writtenAt != Span{}
@@ -143,8 +143,8 @@ func (w Word) Holds(value Word) bool {
 	})
 }
 
-// Through returns a copy of w, a variable's value, whose bytes are marked as used at the given reference to the
-// variable.
+// Through returns a copy of w, a variable's value,
+// whose bytes are marked as used at the given reference to the variable.
 func (w Word) Through(reference Word) Word {
 	used := reference.Used()
 	w.origins = slices.Clone(w.origins)

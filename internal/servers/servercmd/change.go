@@ -143,8 +143,8 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 		return rev, err
 	}
 
-	// The wanted settings are the command's own with the new ones on top. A null for speculative decoding clears that
-	// whole section.
+	// The wanted settings are the command's own with the new ones on top.
+	// A null for speculative decoding clears that whole section.
 	want := maps.Clone(original)
 	if string(settings[speculationSection]) == "null" {
 		maps.DeleteFunc(want, func(key string, _ json.RawMessage) bool {
@@ -205,8 +205,8 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 }
 
 // preserveConnectors drops a change of --kv-transfer-config that would lose the connector between the pools, or
-// LMCache's connector, whose size no flag sets. If it drops the change, it returns an error along with the remaining
-// changes.
+// LMCache's connector, whose size no flag sets. If it drops the change,
+// it returns an error along with the remaining changes.
 func (c *Command) preserveConnectors(changes []Change) ([]Change, error) {
 	index := slices.IndexFunc(changes, func(change Change) bool { return change.Name == transferFlag })
 	if index < 0 {
@@ -317,7 +317,6 @@ func (c *Command) HasFlagFor(key string, settings map[string]json.RawMessage) bo
 	return !flagless
 }
 
-// diffFlags returns the changes from the current flags of the command to the wanted ones.
 func (c *Command) diffFlags(current, wanted map[string]Change) (changes []Change) {
 	for name, change := range wanted {
 		if _, unknown := c.gapKey(name, c.flagValues[name]); change != current[name] || unknown {

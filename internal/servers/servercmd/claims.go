@@ -62,8 +62,8 @@ func (l *Line) findClaims(c *Command) {
 		}
 	}
 
-	// withUniqueEventPorts varies only explicit TCP ports. The default address, or any other bound one, is the same for
-	// all servers.
+	// withUniqueEventPorts varies only explicit TCP ports.
+	// The default address, or any other bound one, is the same for all servers.
 	hasEvents := events != "" || c.flagValues[eventsFlag] != ""
 	isFixed := !eventsAddress.MatchString(events) || boundAddress.MatchString(boundPort.ReplaceAllString(events, ""))
 	claimIf(hasEvents && isFixed, "the address of --"+eventsFlag, events)
@@ -89,8 +89,8 @@ func (l *Line) addDefaultEventsAddress() {
 }
 
 // withUniqueEventPorts returns the arguments of the server that begins at firstGPU on its node. The server on GPU 0
-// keeps the user's ports for KV events. The other servers get widely spaced ports, because each rank adds its index to
-// the port.
+// keeps the user's ports for KV events. The other servers get widely spaced ports,
+// because each rank adds its index to the port.
 func (l *Line) withUniqueEventPorts(firstGPU int) []lineArgument {
 	arguments := slices.Clone(l.arguments)
 	port := 25000 + 100*firstGPU

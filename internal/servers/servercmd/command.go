@@ -171,8 +171,8 @@ func (c *Command) ServedName() string {
 		cmp.Or(c.knownValue("served-model-name"), c.knownValue(c.syntax.modelFlag)), "$1$2")
 }
 
-// Value returns the value of a flag by its canonical name, with ${NAME} for what is unknown. The name "model" works for
-// every engine.
+// Value returns the value of a flag by its canonical name, with ${NAME} for what is unknown.
+// The name "model" works for every engine.
 func (c *Command) Value(name string) string {
 	if name == "model" {
 		name = c.syntax.modelFlag
@@ -350,8 +350,8 @@ func (c *Command) Gaps() (gaps []Gap) {
 	return gaps
 }
 
-// Signature is equal for commands that set the same keys to the same values, even if they mount different copies of one
-// model.
+// Signature is equal for commands that set the same keys to the same values,
+// even if they mount different copies of one model.
 func (c *Command) Signature() string {
 	unmounted := *c
 	unmounted.modelSource = ""

@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// commandBuilder turns settings into the words of a command.
 type commandBuilder struct {
 	syntax    *engineSyntax
 	words     []string
@@ -119,7 +118,6 @@ func (b *commandBuilder) addFlag(name string, values ...any) {
 	}
 }
 
-// writeProgram writes the program and its model.
 func (b *commandBuilder) writeProgram() {
 	b.words = []string{b.syntax.name, "serve"}
 	model := cmp.Or(b.take("latency.model_name"), modelVariable)

@@ -147,7 +147,6 @@ func (k *kvConnector) hasUnreadFields() bool {
 	return false
 }
 
-// offloadTranslator translates the connectors of one command.
 type offloadTranslator struct {
 	*translator
 	flag                          string // the flag that named the connectors
@@ -155,8 +154,8 @@ type offloadTranslator struct {
 	hasHostCache, hasStore        bool // a connector has provided that tier
 }
 
-// translateOffloadVLLM translates KV offloading. vLLM sizes the host cache per data-parallel rank, as a total over the
-// rank's GPUs.
+// translateOffloadVLLM translates KV offloading. vLLM sizes the host cache per data-parallel rank,
+// as a total over the rank's GPUs.
 func translateOffloadVLLM(t *translator, ranks float64) {
 	o := offloadTranslator{
 		translator:       t,

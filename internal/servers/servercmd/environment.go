@@ -19,8 +19,8 @@ var (
 	// launcherVariable matches the variables that a launcher sets anew.
 	launcherVariable = regexp.MustCompile(
 		`^(MODEL|HOSTS?|PORT|MASTER_(ADDR|PORT)|(\w+_)?RANK|WORLD_SIZE|ZE_AFFINITY_MASK|(LWS|DYN|DYNAMO)_\w+)$`)
-	// hubToken matches the variables for Hugging Face's token. The token is optional, because a login or a cached model
-	// works too.
+	// hubToken matches the variables for Hugging Face's token.
+	// The token is optional, because a login or a cached model works too.
 	hubToken = regexp.MustCompile(`^(HF|HUGGING_FACE_HUB)_TOKEN$`)
 )
 

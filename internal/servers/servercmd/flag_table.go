@@ -7,7 +7,6 @@ import (
 	"strings"
 )
 
-// valueKind is the type of a flag's value.
 type valueKind uint8
 
 const (
@@ -45,8 +44,8 @@ type engineSyntax struct {
 	modules   []string // the modules by which python -m starts it
 	flags     []flagSpec
 	modelFlag string // the flag that the positional argument sets
-	// negatesToggles reports that a toggle x has the negative spelling no-x, and that enable-x and disable-x negate
-	// each other.
+	// negatesToggles reports that a toggle x has the negative spelling no-x,
+	// and that enable-x and disable-x negate each other.
 	negatesToggles  bool
 	sizeSuffixes    map[string]float64 // the multiplier of each size suffix
 	variablePattern *regexp.Regexp     // matches the names of the environment variables that configure it
@@ -73,8 +72,8 @@ func (s *engineSyntax) keyOf(name string) string {
 	return s.combinedKeys[name]
 }
 
-// harmlessFlags returns rows for flags of one kind that change no result. Spellings of one flag are
-// joined by "|".
+// harmlessFlags returns rows for flags of one kind that change no result.
+// Spellings of one flag are joined by "|".
 func harmlessFlags(k valueKind, names string) (rows []flagSpec) {
 	for name := range strings.FieldsSeq(names) {
 		rows = append(rows, flagSpec{names: strings.ReplaceAll(name, "|", " "), kind: k, harmless: true})
@@ -95,7 +94,6 @@ var harmlessVariable = regexp.MustCompile(
 	`LOG|_KEY$|_TOKEN$|TIMEOUT|_PORT$|_HOST$|_IP$|_(ROOT|DIR|PATH)$|USAGE|TRACK|MODELSCOPE|` +
 		`MULTIPROC_METHOD|DEV_MODE|ALLOW_LONG_MAX_MODEL_LEN|ALLOW_OVERWRITE_LONGER_CONTEXT_LEN`)
 
-// flagSpelling is one way to write a flag.
 type flagSpelling struct {
 	*flagSpec
 	isNegated bool

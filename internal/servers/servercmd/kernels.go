@@ -144,7 +144,6 @@ func (t *translator) translateMoEVariables(c *Command, expertFormat precision.Fo
 	}
 }
 
-// writeKernels writes the flags that choose kernels.
 func (b *commandBuilder) writeKernels() {
 	names := kernelFlagsOf[b.syntax.name]
 	if b.syntax.name == "sglang" {

@@ -33,7 +33,6 @@ func (t *translator) markVariablesTranslated(names ...string) {
 	t.Unmodelled = slices.DeleteFunc(t.Unmodelled, func(name string) bool { return slices.Contains(names, name) })
 }
 
-// translateVariablesSGLang translates [keyVariables].
 func translateVariablesSGLang(t *translator) {
 	boolByText := map[string]string{
 		"true":  "true",
@@ -70,7 +69,6 @@ func (l *Line) setKeyVariables(settings map[string]json.RawMessage) {
 	}
 }
 
-// hasVariableForKey reports whether the line's engine has one of [keyVariables] for a key.
 func (l *Line) hasVariableForKey(key string) bool {
 	return l.syntax == sglang && slices.ContainsFunc(keyVariables, func(v flagSpec) bool { return v.configKey == key })
 }

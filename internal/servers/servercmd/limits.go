@@ -38,8 +38,8 @@ func (t *translator) translateLimits(c *Command) {
 		t.setKey("max-model-len", autoFitKey, true)
 	}
 
-	// The model's context changes by an override of its config.json, or by a longer length that the engine's variable
-	// allows.
+	// The model's context changes by an override of its config.json,
+	// or by a longer length that the engine's variable allows.
 	modelContext := 0
 	if t.model != nil {
 		modelContext = t.model.Positions

@@ -296,8 +296,8 @@ func (l *Line) hasFlag(flag string) bool {
 // Place says where a server, or its part on one node, runs. The strings are written into the script as they are.
 type Place struct {
 	Host, Port string // the address that it listens on
-	// Node is the host of this part, and Leader the host of the server's first part. Both must be safe between double
-	// quotes.
+	// Node is the host of this part, and Leader the host of the server's first part.
+	// Both must be safe between double quotes.
 	Node, Leader string
 	Nodes, Rank  int
 	// SidePort is where the other pool reaches the server: vLLM's side channel, or SGLang's bootstrap server.
@@ -311,8 +311,8 @@ const distributedPort = 5000
 
 const executorFlag = "distributed-executor-backend"
 
-// Spread is called for servers that span several nodes. It adds a note if [Line.At] then drops the user's executor
-// backend.
+// Spread is called for servers that span several nodes.
+// It adds a note if [Line.At] then drops the user's executor backend.
 func (l *Line) Spread() {
 	if l.hasFlag(executorFlag) {
 		l.addNote("The script joins a server's nodes with --nnodes, so it leaves out your --%s.", executorFlag)

@@ -236,7 +236,6 @@ var validValues = map[valueKind]string{
 	kindObject:  "a JSON object in quotes",
 }
 
-// quoteValue formats a value for a message.
 func quoteValue(value string) string {
 	return human.Printable(strconv.Quote(script.Show(value)))
 }

@@ -115,7 +115,6 @@ var ErrTwoServers = usererr.New(
 	"the command starts two servers that differ, and are not a prefill and a decode server").
 	Remedy("Keep one of them, or describe them under cluster.buckets in a configuration file.")
 
-// addToPool adds a command to the pool of its role, and returns that pool.
 func addToPool(pools *[]Pool, c *Command) *Pool {
 	i := slices.IndexFunc(*pools, func(p Pool) bool { return p.Role == c.Role() })
 	if i < 0 {

@@ -68,7 +68,8 @@ func (c *Command) NamedWeights(m *arch.Model) string {
 }
 
 // formatCandidates lists the parts of a path that may state the format of the weights, from last to first. Each word
-// gives two candidates: "PREVIOUS-WORD" and then "WORD". A 16-bit format ends the list.
+// gives two candidates: "PREVIOUS-WORD" and then "WORD". A word after "kv" describes the cache, and gives none.
+// A 16-bit format ends the list.
 func formatCandidates(file string) (candidates []string) {
 	words := strings.FieldsFunc(strings.ToLower(file), func(r rune) bool { return strings.ContainsRune("/-_.", r) })
 	words = slices.Insert(words, 0, "")

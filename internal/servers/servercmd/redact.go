@@ -40,8 +40,8 @@ func WithoutSecrets(text string) (redacted string, ok bool) {
 	for _, secret := range longestFirst {
 		n := strings.Count(text, secret.value)
 
-		// Give up if the script assembles the secret from pieces, or if a short secret may also be part of another
-		// word.
+		// Give up if the script assembles the secret from pieces,
+		// or if a short secret may also be part of another word.
 		if n == 0 || (n > 1 && len(secret.value) < minRepeatedSecretLen) {
 			return "", false
 		}
@@ -55,7 +55,6 @@ func WithoutSecrets(text string) (redacted string, ok bool) {
 	return redacted, true
 }
 
-// findSecrets notes the secrets among the words and the variables of a call.
 func (v *Variables) findSecrets(call script.Call) {
 	for _, variables := range []map[string][]script.Word{call.Variables, script.Assignments(call.Words)} {
 		for name, words := range variables {

@@ -297,7 +297,6 @@ func translateAllToAllSGLang(t *translator, gpus, ranks int) {
 // (SchedulePlanner).
 var cachePolicies = []string{"lpm", "dfs-weight", "hrrn", "shortest-prefill-first"}
 
-// adjustSchedulerSGLang applies the adjustments that SGLang makes to its scheduler's arguments.
 func adjustSchedulerSGLang(t *translator, ranks, stages int) {
 	if maxRunning := int(t.peekNumber("max-running-requests", 0)); maxRunning > 0 {
 		t.setKey("max-running-requests", "engine.max_num_seqs", max(1, maxRunning/ranks))

@@ -40,7 +40,6 @@ type Translation struct {
 	onlyHandOffsLeft bool // the KV connectors that are not translated only connect pools
 }
 
-// translator builds a Translation.
 type translator struct {
 	Translation
 	remaining map[string]string // the values that have not been translated yet

@@ -146,8 +146,8 @@ var errDisaggregated = usererr.New("trtllm-serve disaggregated is not supported"
 // TRTLLMProgram matches the programs that serve with TensorRT-LLM.
 var TRTLLMProgram = regexp.MustCompile(`\b(dynamo\.trtllm|trtllm-serve)\b`)
 
-// ErrUnreadTRTLLM rejects a TensorRT-LLM server where only vLLM and SGLang are read: in a manifest, or as a worker of
-// Dynamo.
+// ErrUnreadTRTLLM rejects a TensorRT-LLM server where only vLLM and SGLang are read: in a manifest,
+// or as a worker of Dynamo.
 var ErrUnreadTRTLLM = usererr.New(
 	"the servers run TensorRT-LLM, whose flags are read only from a trtllm-serve command in --server-command").
 	Remedy("Describe them with --engine trtllm, --model, --tp and --instances instead.")

@@ -74,7 +74,6 @@ func ReadActivity(text []byte) Activity {
 	return activity
 }
 
-// metricsPage holds a server's metrics by their names.
 type metricsPage map[string]*dto.MetricFamily
 
 func (p metricsPage) hasPrefix(prefix string) bool {

@@ -21,8 +21,8 @@ func ParseMetrics(text []byte) map[string]*dto.MetricFamily {
 	return families
 }
 
-// Drafts returns a server's output tokens and accepted draft tokens since it started, or nil if its metrics do not
-// count drafts.
+// Drafts returns a server's output tokens and accepted draft tokens since it started,
+// or nil if its metrics do not count drafts.
 func Drafts(families map[string]*dto.MetricFamily) *draftreuse.Count {
 	p := metricsPage(families)
 	const accepted = "vllm:spec_decode_num_accepted_tokens_total" // v1/spec_decode/metrics.py
@@ -46,8 +46,8 @@ func Drafts(families map[string]*dto.MetricFamily) *draftreuse.Count {
 }
 
 // Identity returns a digest that tells a server from others, and from itself after a restart, which may have changed
-// its drafts. If the server's pages do not identify its process, the digest is that of its address. get returns a page,
-// or nil.
+// its drafts. If the server's pages do not identify its process, the digest is that of its address.
+// get returns a page, or nil.
 func Identity(address string, get func(page string) []byte) string {
 	return fmt.Sprintf("sha256:%.8x", sha256.Sum256([]byte(processFingerprint(address, get))))
 }

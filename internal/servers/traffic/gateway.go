@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// gatewayQueue is one queue of the flow control of llm-d's endpoint picker, which holds requests while all servers are
-// full.
+// gatewayQueue is one queue of the flow control of llm-d's endpoint picker,
+// which holds requests while all servers are full.
 type gatewayQueue struct {
 	labels         model.Metric
 	lengthByTimeMs map[int64]int
@@ -65,8 +65,8 @@ func (f *fleetCollector) gatewaySteps(stepMs int64) (steps []frommetrics.Step, e
 	return steps, nil
 }
 
-// steps assumes that a queue which appears during the period was empty before, since its first request creates the
-// series.
+// steps assumes that a queue which appears during the period was empty before,
+// since its first request creates the series.
 func (q *gatewayQueue) steps(period frommetrics.Span, stepMs int64) (steps []frommetrics.Step) {
 	times := slices.Sorted(maps.Keys(q.lengthByTimeMs))
 	lastMs := times[0] - stepMs

@@ -62,7 +62,6 @@ func (c *logCollector) add(s enginelog.Sample) error {
 	return nil
 }
 
-// readLog adds the servers of a log.
 func (o *observation) readLog(name string, r io.Reader) error {
 	c := logCollector{currentByServer: map[*enginelog.Server]*serverLog{}}
 	log, err := enginelog.Read(name, r, c.add)
@@ -122,8 +121,8 @@ func (o *observation) addLog(log *enginelog.Log, serverLogs []*serverLog) error 
 	return nil
 }
 
-// contextOf returns a server's max_model_len, or 0. If it is the model's default, only the engine's config line states
-// it.
+// contextOf returns a server's max_model_len, or 0.
+// If it is the model's default, only the engine's config line states it.
 func contextOf(s *enginelog.Start) int {
 	const name = "max_model_len"
 	return int(max(0, gjson.Get(s.Arguments, name).Int(), gjson.Get(s.Stated, name).Int()))

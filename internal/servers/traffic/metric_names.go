@@ -81,8 +81,8 @@ var roleByName = map[string]metricRole{
 
 const pickerQueue = "llm_d_epp_flow_control_queue_size"
 
-// nameParts splits a metric's name after the engine's name. KServe and Ray add a prefix, and collectors replace the
-// colon.
+// nameParts splits a metric's name after the engine's name.
+// KServe and Ray add a prefix, and collectors replace the colon.
 var nameParts = regexp.MustCompile(`^(.*(vllm|sglang)[:_])(\w+)$`)
 
 // splitName returns a metric's key in [roleByName] if it has one, and the prefix that all names of its server share.

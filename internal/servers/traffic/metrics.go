@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// labelValues holds the values that labels have had.
 type labelValues map[model.LabelName][]string
 
 func (v labelValues) add(labels model.Metric, names []model.LabelName) {
@@ -383,8 +382,8 @@ func meanFlags(total frommetrics.Step) string {
 
 func formatTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.RFC3339) }
 
-// partialAnswerError is the error for an answer with a warning. Thanos and remote reads use warnings to mark partial
-// answers.
+// partialAnswerError is the error for an answer with a warning.
+// Thanos and remote reads use warnings to mark partial answers.
 func partialAnswerError(warning string) error {
 	return usererr.New("the answer may lack samples, because it has the warning %q", warning).
 		Remedy("Remove the cause of the warning, and repeat the query.")

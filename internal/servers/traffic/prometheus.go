@@ -55,8 +55,8 @@ func RedactURL(path string) string {
 	return u.Scheme + "://" + u.Host + u.EscapedPath()
 }
 
-// parseURL rejects a URL whose password has an unescaped /, ? or #, because the password's parts would pass for host
-// and path.
+// parseURL rejects a URL whose password has an unescaped /, ? or #,
+// because the password's parts would pass for host and path.
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
@@ -278,8 +278,8 @@ func (p *prometheusClient) query(ctx context.Context, selector string, endMs int
 	return matrix, nil
 }
 
-// withoutSecrets removes the URL and the secrets from an error. It also shortens the text, which the server may have
-// chosen.
+// withoutSecrets removes the URL and the secrets from an error.
+// It also shortens the text, which the server may have chosen.
 func (p *prometheusClient) withoutSecrets(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err

@@ -32,8 +32,8 @@ func (s *scrapedServer) classifyDecrease(scrape []sample, sinceMs int64) decreas
 		return slices.ContainsFunc(requiredRoles, func(r metricRole) bool { return now[r] < fraction*before[r] })
 	}
 
-	// A stale sample lags by only a few requests. A server that has just restarted has finished no more than fit into
-	// one step.
+	// A stale sample lags by only a few requests. A server that has just restarted has finished no
+	// more than fit into one step.
 	isSlight := requestCount(before[roleFinished]-now[roleFinished]) <= 2+s.maxStepRequests/10
 	mayHaveRestarted := now[roleFinished] < before[roleFinished] && requestCount(now[roleFinished]) <= s.maxStepRequests
 	lastWasStale := s.scrapedMs > s.lastMs

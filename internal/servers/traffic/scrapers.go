@@ -18,8 +18,8 @@ func (t tokenTotals) isAtMost(other tokenTotals) bool {
 	return t.prompts <= other.prompts && t.outputs <= other.outputs
 }
 
-// agreement returns the fraction of a server's totals that lie between another server's totals just before and after
-// the same time.
+// agreement returns the fraction of a server's totals that lie between another server's totals
+// just before and after the same time.
 func agreement(totals, other []tokenTotals) float64 {
 	var compared, agreed float64
 	for i := 1; i < len(totals); i++ {
@@ -31,8 +31,8 @@ func agreement(totals, other []tokenTotals) float64 {
 			prev = next
 		}
 
-		// Compare only a total that has grown, and that lies between two scrapes of the other server with no restart
-		// between them.
+		// Compare only a total that has grown, and that lies between two scrapes of the other
+		// server with no restart between them.
 		isCovered := prev >= 0 && next < len(other) && other[prev].isAtMost(other[next])
 		if !isCovered || totals[i].isAtMost(totals[i-1]) {
 			continue

@@ -58,8 +58,8 @@ type sample struct {
 	value float64
 }
 
-// flush turns the pending scrapes into steps. It skips scrapes that it has already seen, as at the edge between two
-// queries.
+// flush turns the pending scrapes into steps. It skips scrapes that it has already seen,
+// as at the edge between two queries.
 func (s *scrapedServer) flush() error {
 	for _, atMs := range slices.Sorted(maps.Keys(s.pendingScrapes)) {
 		isFirst := s.totals == nil
@@ -215,8 +215,8 @@ func requestCount(value float64) int { return int(math.Round(min(value, 2*fromme
 // histogram counts the lengths up to each bound. Several series may have the same bound.
 type histogram []frommetrics.Bucket
 
-// buckets converts the cumulative counts to counts between neighbouring bounds, and leaves out empty buckets. It
-// modifies h.
+// buckets converts the cumulative counts to counts between neighbouring bounds, and leaves out empty buckets.
+// It modifies h.
 func (h histogram) buckets() (filled []frommetrics.Bucket) {
 	slices.SortFunc(h, func(a, b frommetrics.Bucket) int { return cmp.Compare(a.UpTo, b.UpTo) })
 	var below frommetrics.Bucket

@@ -136,7 +136,6 @@ func withInputName(name string, err error) error {
 	return usererr.Of(err).At(name)
 }
 
-// observation is what a source says of its servers.
 type observation struct {
 	source       string
 	servers      []frommetrics.Server

@@ -39,7 +39,6 @@ func (rep *Report) Missed() *runs.Run {
 // Explain puts a diagnosis of [Report.Missed] on the first screen.
 func (rep *Report) Explain(diagnosis *Diagnosis) { rep.diagnosis = diagnosis }
 
-// addDiagnosis does nothing if diagnosis is nil.
 func addDiagnosis(o *page.Opening, diagnosis *Diagnosis) {
 	if diagnosis == nil {
 		return

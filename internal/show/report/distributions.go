@@ -15,7 +15,6 @@ func (rep *Report) Plots() []page.Plot {
 	return slices.Concat(rep.distributionPlots(), rep.timePlots(), rep.frontierPlots())
 }
 
-// overlayRuns adds a series to p for each run that has data.
 func (rep *Report) overlayRuns(p page.Plot, seriesOf func(*run) page.Series) page.Plot {
 	for _, r := range rep.runs {
 		if s := seriesOf(r); len(s.Line) > 0 {

@@ -23,8 +23,8 @@ func (rep *Report) findings() metrics.Findings {
 	return findings
 }
 
-// findingsOfMany lists the findings of the sides of many comparisons. A comparison's own findings are attributed to its
-// new side.
+// findingsOfMany lists the findings of the sides of many comparisons.
+// A comparison's own findings are attributed to its new side.
 func findingsOfMany(results []*compare.Result) metrics.Findings {
 	var sources []findingSource
 	add := func(name string, findings ...metrics.Finding) {
@@ -43,7 +43,6 @@ func findingsOfMany(results []*compare.Result) metrics.Findings {
 	return attributeFindings(sources)
 }
 
-// findingSource is a system and its findings.
 type findingSource struct {
 	name     string
 	findings metrics.Findings

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
 
-// systemNames labels each run with its settings other than the load. It reports whether the runs have
-// several loads.
+// systemNames labels each run with its settings other than the load.
+// It reports whether the runs have several loads.
 func (rep *Report) systemNames() (names []string, severalLoads bool) {
 	if !rep.hasSeveralRuns() {
 		return nil, false
@@ -31,8 +31,8 @@ func (rep *Report) usdPerGPUHour(r *run) float64 {
 	return cmp.Or(rep.options.USDPerGPUHour, r.Figure(summarykey.ScalingUSD)/r.Figure(summarykey.GPUHours))
 }
 
-// meanGPUs averages a run's GPU count over time. If the run records none, it returns the count from the options, or
-// NaN.
+// meanGPUs averages a run's GPU count over time. If the run records none,
+// it returns the count from the options, or NaN.
 func (rep *Report) meanGPUs(r *run) float64 {
 	if n := r.Figure(summarykey.GPUHours) * 3.6e6 / r.Figure(summarykey.DurationMs); n > 0 {
 		return n

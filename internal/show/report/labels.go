@@ -19,7 +19,6 @@ import (
 var detailKey = regexp.MustCompile(
 	`^(scaling|router|global_router|transfer|faults)\.|^(name|input_length_m..|topology)$`)
 
-// topicOf names what a key is about.
 func topicOf(key string) string {
 	bucket, pool, rest := tunable.Split(key)
 	section, _, _ := strings.Cut(rest, ".")

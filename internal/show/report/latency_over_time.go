@@ -130,8 +130,8 @@ func (r *run) readFaults() (faults []page.Event, err error) {
 
 func faultName(kind string) string { return strings.Replace(kind, "slow", "slowdown", 1) }
 
-// faultMarks lists the faults of all runs. If faults of one run are too close to tell apart in a plot, it keeps the
-// first.
+// faultMarks lists the faults of all runs. If faults of one run are too close to tell apart in a plot,
+// it keeps the first.
 func (rep *Report) faultMarks(x page.Axis) (marks []page.Event) {
 	for _, r := range rep.runs {
 		lastMarkMs := math.Inf(-1)

@@ -117,8 +117,8 @@ func (rep *Report) describeChange(c *compare.Result) string {
 	return "From " + c.Base.Name + " to " + c.New.Name
 }
 
-// insteadOf contrasts two lists of settings. If each has one entry, their common last words appear once: "2 instances
-// instead of 4".
+// insteadOf contrasts two lists of settings. If each has one entry,
+// their common last words appear once: "2 instances instead of 4".
 func insteadOf(changed, base []string) string {
 	if len(changed) == 1 && len(base) == 1 {
 		now, before := strings.Fields(changed[0]), strings.Fields(base[0])
@@ -165,8 +165,8 @@ func largestEffect(c *compare.Result) *compare.Figure {
 }
 
 // priceEffect describes the change of the hourly price if both fleets have a price and a fixed size. The total cost of
-// such a run would also count the time in which its queues drain. For other fleets, and for a batch job, it returns
-// [costEffect].
+// such a run would also count the time in which its queues drain.
+// For other fleets, and for a batch job, it returns [costEffect].
 func (rep *Report) priceEffect(c *compare.Result) string {
 	if len(rep.systems) != 2 ||
 		rep.anyRun((*run).wasResized) ||

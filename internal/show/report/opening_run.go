@@ -200,7 +200,6 @@ func (r *run) weakestClass() (name string, lowest float64) {
 
 func (r *run) isSaturated() bool { return r.Summary.Get(summarykey.Saturated).Bool() }
 
-// requiredPercent formats the attainment that the SLO requires.
 func (r *run) requiredPercent() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
 // verdict checks the stored summary against the SLO. It returns [slo.Unmeasured] if the summary cannot be decoded.
@@ -214,13 +213,12 @@ func (r *run) verdict() slo.Verdict {
 
 func (r *run) meetsSLO() bool { return r.verdict() == slo.Met }
 
-// missesSLO reports whether the run has an attainment, and misses its SLO.
 func (r *run) missesSLO() bool {
 	return r.verdict().Misses() && !math.IsNaN(r.attainment())
 }
 
-// headline returns the first line that the run would have printed, had it known the attainment that the report asks
-// for.
+// headline returns the first line that the run would have printed,
+// had it known the attainment that the report asks for.
 func (r *run) headline() string {
 	s := r.Decode()
 	if s == nil {
@@ -337,8 +335,8 @@ func (rep *Report) sloPercentile() string {
 }
 
 // tailPercentile names the percentile that the page shows beside the bounds of the SLO. Without a
-// [Report.sloPercentile] it is p99, or p90 if the page shows the changes between a few systems, whose verdicts are on
-// p90.
+// [Report.sloPercentile] it is p99, or p90 if the page shows the changes between a few systems,
+// whose verdicts are on p90.
 func (rep *Report) tailPercentile() string {
 	if rep.showsChanges() {
 		return cmp.Or(rep.sloPercentile(), "p90")
@@ -346,7 +344,6 @@ func (rep *Report) tailPercentile() string {
 	return cmp.Or(rep.sloPercentile(), "p99")
 }
 
-// tailQuantile is [Report.tailPercentile] as a quantile.
 func (rep *Report) tailQuantile() float64 {
 	return map[string]float64{"p75": 0.75, "p90": 0.9, "p95": 0.95, "p99": 0.99}[rep.tailPercentile()]
 }

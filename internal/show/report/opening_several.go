@@ -80,8 +80,8 @@ func (rep *Report) openingOfSeveral() *page.Opening {
 		opening.Lead = "Each run was offered " + first.describeTraffic() + ". "
 	}
 
-	// The title names the load as precisely as all runs agree on it. So far, opening.Lead is empty unless their traffic
-	// is the same.
+	// The title names the load as precisely as all runs agree on it.
+	// So far, opening.Lead is empty unless their traffic is the same.
 	if page.All(rep.runs, func(r *run) bool { return r.describeLoad() == first.describeLoad() }) ||
 		(opening.Lead != "" && len(systems) == 1) {
 		opening.Title += " " + first.describeLoad()

@@ -80,7 +80,6 @@ func (rep *Report) placementTables() (tables []page.Table) {
 func (r *run) listTable(listPath string, columns []summaryMetric) page.Table {
 	t, items := page.Table{Head: page.Cells("")}, r.Summary.Get(listPath).Array()
 
-	// Leave out the columns for which no item has a number.
 	columns = slices.DeleteFunc(slices.Clone(columns), func(m summaryMetric) bool {
 		return !slices.ContainsFunc(items, func(item gjson.Result) bool {
 			return item.Get(m.path).Type == gjson.Number

@@ -40,7 +40,6 @@ func (rep *Report) sections(distributions, overTime []page.Plot, flatNote string
 	)
 }
 
-// detailSection renders a section that is collapsed if the page has a comparison.
 func (rep *Report) detailSection(id, title string, content ...g.Node) g.Node {
 	if rep.comparisons != nil {
 		return page.FoldedSection(id, title, content...)

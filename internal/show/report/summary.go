@@ -98,7 +98,6 @@ func latencyMetric(l *compare.Latency, name string) summaryMetric {
 	return summaryMetric{fmt.Sprintf(l.Summary, name), name + " " + l.Label, "ms", l.Definition}
 }
 
-// rowAcrossRuns returns a row with a cell for each run.
 func (rep *Report) rowAcrossRuns(first page.Cell, cellOf func(*run) page.Cell) []page.Cell {
 	row := []page.Cell{first}
 	for _, r := range rep.runs {
@@ -109,7 +108,6 @@ func (rep *Report) rowAcrossRuns(first page.Cell, cellOf func(*run) page.Cell) [
 	return row
 }
 
-// tableByRun returns a table of metrics with a column for each run.
 func (rep *Report) tableByRun(rows ...summaryMetric) page.Table {
 	t := page.Table{
 		Head: rep.rowAcrossRuns(page.Cell{}, func(r *run) page.Cell { return page.Cell{Text: r.Name} }),

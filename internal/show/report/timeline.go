@@ -73,7 +73,6 @@ func addRequests(w *timeline.Writer, r *runs.Run) error {
 	return nil
 }
 
-// instanceNames names the instance of each request or sample.
 func instanceNames(t *runs.Table) []string {
 	names := make([]string, t.Len)
 	buckets := t.Texts("bucket")

@@ -74,8 +74,8 @@ func isRouterWithoutSaving(a *study.Alternative, best *study.Fleet) bool {
 }
 
 // describeAlsoTried lists what was tried and saved nothing: aggregated or disaggregated serving, unless a table
-// compares GPU types, and the number of other routers. Routers are left out for a single GPU, which has nothing to
-// route.
+// compares GPU types, and the number of other routers.
+// Routers are left out for a single GPU, which has nothing to route.
 func describeAlsoTried(r *study.Recommendation) string {
 	var parts []string
 	for _, c := range r.Comparisons {

@@ -14,7 +14,6 @@ import (
 // namesVariants reports whether an axis holds the user's named variants, and not the values of a key.
 func namesVariants(axis string) bool { return !strings.Contains(axis, ".") && axis != "seed" }
 
-// axisPhrase describes one or more values of an axis.
 func axisPhrase(axis, values string) string {
 	_, pool, rest := tunable.Split(axis)
 

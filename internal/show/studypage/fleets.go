@@ -61,8 +61,8 @@ func poolsOf(f *study.Fleet) string {
 	return strings.Join(parts, " + ")
 }
 
-// namedPools is like [poolsOf], but names the pools. It is for places where no heading tells P/D disaggregation from
-// buckets.
+// namedPools is like [poolsOf], but names the pools.
+// It is for places where no heading tells P/D disaggregation from buckets.
 func namedPools(f *study.Fleet) string {
 	if len(f.Deployments) == 1 {
 		return human.Plural(f.Deployments[0].Instances, "instance") + " with " + f.Deployments[0].Layout

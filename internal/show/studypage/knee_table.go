@@ -138,8 +138,8 @@ func withoutSuperseded(s *study.Sweep, records []study.Record) []study.Record {
 	})
 }
 
-// kneeHeadline names the highest and the lowest knee among the series of a search. It returns "" if no series meets the
-// target.
+// kneeHeadline names the highest and the lowest knee among the series of a search.
+// It returns "" if no series meets the target.
 func kneeHeadline(s *study.Sweep) string {
 	knees := slices.DeleteFunc(slices.Clone(s.Knees), func(k study.Knee) bool { return k.Meets == nil })
 	if len(knees) == 0 {

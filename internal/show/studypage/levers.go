@@ -64,7 +64,6 @@ func usedLevers(f *study.Fleet) (levers []usedLever) {
 	return levers
 }
 
-// describeLevers lists the levers of a fleet, or is "".
 func describeLevers(f *study.Fleet) string {
 	var texts []string
 	for _, used := range usedLevers(f) {
@@ -76,7 +75,6 @@ func describeLevers(f *study.Fleet) string {
 	return strings.Join(texts, "")
 }
 
-// leverNames names the levers of a fleet, which may be nil.
 func leverNames(f *study.Fleet) (names []string) {
 	for _, used := range usedLevers(cmp.Or(f, &study.Fleet{})) {
 		names = append(names, used.lever)

@@ -90,7 +90,6 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	return opening
 }
 
-// todayTile shows the size of today's fleet, and how it did.
 func todayTile(r *study.Recommendation) page.Tile {
 	today := r.Baseline
 	return page.Tile{
@@ -247,7 +246,6 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 		costKey = "gpus"
 	}
 
-	// The highest load wins, then the lowest cost, then the highest attainment.
 	best = slices.MinFunc(meeting, func(a, b study.Record) int {
 		return cmp.Or(
 			cmp.Compare(b.Number(loadAxis), a.Number(loadAxis)),

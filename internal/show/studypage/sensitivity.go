@@ -20,7 +20,6 @@ func addSensitivityRows(t *page.Table, rows []sensitivityRow) {
 	}
 }
 
-// sensitivitySentences returns the rows as sentences for the opening of a page.
 func sensitivitySentences(rows []sensitivityRow) (texts []string) {
 	for _, s := range rows {
 		texts = append(texts, human.Sentence(s.label+": "+s.text))

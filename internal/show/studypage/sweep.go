@@ -52,8 +52,8 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 	}
 }
 
-// isRedundantColumn reports whether a column follows from the GPUs and the cost of a token, or gives that cost in
-// another unit.
+// isRedundantColumn reports whether a column follows from the GPUs and the cost of a token,
+// or gives that cost in another unit.
 func (t *tradeoff) isRedundantColumn(key string) bool {
 	return key == summarykey.OutputThroughput || key == "usd_per_hour" || (t.hasPrices && key == study.PerGPUColumn)
 }
@@ -149,7 +149,6 @@ func SweepRecords(s *study.Sweep) []study.Record {
 	return s.Rows.Records(keys...)
 }
 
-// trialColumn is a metric in the table of trials.
 type trialColumn struct {
 	key, name string
 	format    func(float64) string // gives human.Missing for NaN

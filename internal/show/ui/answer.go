@@ -135,7 +135,6 @@ func costOf(gpus float64, usdPerHour *float64, job *study.Job) (usd, size float6
 	return optional.Or(usdPerHour, 0), gpus
 }
 
-// cost is [costOf] for a setup that ran.
 func (r *setupResult) cost() (usd, size float64) {
 	p := r.trialAtUserLoad()
 	return costOf(*p.GPUs, p.USDPerHour, p.Job)
@@ -156,7 +155,6 @@ func (r *setupResult) applyEvent(e study.Event) {
 	}
 }
 
-// finish records the final result or the error of the setup's command.
 func (r *setupResult) finish(form *checkedForm, sweep *study.Sweep, err error) {
 	if err != nil {
 		r.cmdErr = asCommandError(err)
@@ -195,8 +193,8 @@ func (r *setupResult) contextTooShort(key, value string) bool {
 }
 
 // runSetup runs the command of a setup, and makes each change to the setup through update. If the requests fit only
-// with lowered defaults, or only on more GPUs and the form sets no layout, it applies that change and runs the command
-// again.
+// with lowered defaults, or only on more GPUs and the form sets no layout,
+// it applies that change and runs the command again.
 func (s *Server) runSetup(ctx context.Context, form *checkedForm, setup *setupResult, update func(change func())) {
 	var result study.Sweep
 	err := s.executor.runJSON(ctx, form.sweepCommand(setup), &result, func(e study.Event) {

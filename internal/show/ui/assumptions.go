@@ -121,8 +121,8 @@ func (r *setupResult) renderVerdictCaveat(form *checkedForm) g.Node {
 		h.P(h.Class("caution"), g.Textf("It may %s the SLO %s.", verb, strings.Join(conditions, ", or "))))
 }
 
-// renderCautions shows the warnings that may change the user's decision. Unlike the assumptions, they are not
-// collapsed.
+// renderCautions shows the warnings that may change the user's decision.
+// Unlike the assumptions, they are not collapsed.
 func (r *setupResult) renderCautions(form *checkedForm) g.Node {
 	nodes := g.Map(r.repairs, func(repair study.Repair) g.Node {
 		f, _ := setupField(repair.Key)
@@ -134,8 +134,8 @@ func (r *setupResult) renderCautions(form *checkedForm) g.Node {
 		nodes = append(nodes, hint("These columns of the log were not read: "+strings.Join(r.sweep.NotRead, ", ")+"."))
 	}
 
-	// If the server would not start, renderStartFailure already shows the void findings, and findings about load are
-	// meaningless.
+	// If the server would not start, renderStartFailure already shows the void findings,
+	// and findings about load are meaningless.
 	shown := r.findings
 	if r.failsToStart() {
 		shown = lists.Filter(shown, func(f metrics.Finding) bool {

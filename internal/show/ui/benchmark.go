@@ -171,8 +171,8 @@ func (r startupRemedy) valuesByKey() map[string]string {
 	return settings
 }
 
-// comparisonBasis returns the text that says which server a file was compared with, and how the file relates to the
-// setups.
+// comparisonBasis returns the text that says which server a file was compared with,
+// and how the file relates to the setups.
 func (cf *checkedForm) comparisonBasis(setupLetter string, file upload, server string) string {
 	text := "The expected figures are for " + cmp.Or(server, "such a server") + ", before any fit"
 	switch file.kind {
@@ -186,8 +186,8 @@ func (cf *checkedForm) comparisonBasis(setupLetter string, file upload, server s
 }
 
 // useAsTrafficButton returns a button that takes the traffic from log and from the other uploaded engine logs of the
-// setup or the benchmark slot that count requests. It returns nil if log counts none, or if the form already has a
-// traffic log.
+// setup or the benchmark slot that count requests.
+// It returns nil if log counts none, or if the form already has a traffic log.
 func (cf *checkedForm) useAsTrafficButton(setupLetter string, log upload) g.Node {
 	var ids []string
 	for _, file := range slices.Concat(cf.filesBySlot[serverSlot.forSetup(setupLetter).name],

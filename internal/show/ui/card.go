@@ -327,8 +327,8 @@ func (r *setupResult) layoutButton(layout *study.Instance) g.Node {
 	return setFieldsButton(human.Join(" as ", "Use "+human.Plural(layout.GPUs, "GPU"), layout.Layout), changes)
 }
 
-// renderShortage shows by how much the model is too large, with buttons for the changes that would let the server
-// start.
+// renderShortage shows by how much the model is too large,
+// with buttons for the changes that would let the server start.
 func (r *setupResult) renderShortage(form *checkedForm, shortage *study.Shortage) g.Node {
 	var offers g.Group
 	if shortage.Layout != nil {

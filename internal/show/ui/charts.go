@@ -158,8 +158,8 @@ func (c loadCharts) latencyChart(title string, metric trialMetric, limitField fo
 	plot.Y.Unit = "ms"
 	limitMs := toNumber(c.get(limitField))
 
-	// Without a limit, scale the axis to the marked trials: a latency far beyond the capacity would dwarf those that
-	// matter.
+	// Without a limit, scale the axis to the marked trials: a latency far beyond the capacity
+	// would dwarf those that matter.
 	if limitMs == 0 {
 		for _, s := range plot.Series {
 			for _, mark := range s.Marks {

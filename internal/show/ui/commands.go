@@ -40,8 +40,8 @@ func (c command) withFiles(flag string, files ...upload) command {
 	return c
 }
 
-// serverCommand returns a command with the launch line or the files of a setup, and all that [checkedForm.withSetup]
-// adds.
+// serverCommand returns a command with the launch line or the files of a setup,
+// and all that [checkedForm.withSetup] adds.
 func (cf *checkedForm) serverCommand(name, setupLetter string, fields ...formField) command {
 	cmd := command{args: []string{name}, launchLine: cf.launchLine(setupLetter)}
 	for _, file := range serverDescriptions(cf.filesBySlot[serverSlot.forSetup(setupLetter).name]) {

@@ -48,8 +48,8 @@ func (m trialMetric) isKnown(p study.Point) bool { return m.valueAt(p) != nil }
 
 func isAtLoad(p study.Point, load *float64) bool { return *p.Load == optional.Or(load, 0) }
 
-// marks returns a mark for a trial at the capacity, or for one at the user's load and normal speed. Otherwise it
-// returns nil.
+// marks returns a mark for a trial at the capacity, or for one at the user's load and normal speed.
+// Otherwise it returns nil.
 func (r *setupResult) marks(p study.Point, xy [2]float64, knee *study.Knee, userLoad float64) []page.Mark {
 	mark := page.Mark{Run: r.colourIndex(), At: xy, Hollow: p.Slower}
 	switch {

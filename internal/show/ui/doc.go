@@ -3,8 +3,8 @@
 //
 // The server turns the form into command lines, runs reprise with them as child processes, and renders their JSON as
 // HTML. The package simulates nothing and derives no metric, so the commands that the page shows reproduce its numbers.
-// The form compares up to three deployments, called setups "a", "b" and "c". Each has a card with its fields and
-// results.
+// The form compares up to three deployments, called setups "a", "b" and "c".
+// Each has a card with its fields and results.
 //
 // A [Server] answers these requests. Each POST must carry the token from [Server.Address] in the header X-Token.
 //

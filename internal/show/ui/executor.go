@@ -70,7 +70,6 @@ type command struct {
 
 func (c command) cacheKey() string { return fmt.Sprintf("%q %q", c.args, c.launchLine) }
 
-// withArgs returns a copy of the command with args appended.
 func (c command) withArgs(args ...string) command {
 	c.args = slices.Concat(c.args, args)
 	return c

@@ -32,7 +32,6 @@ type formField struct {
 
 type menuOption struct{ value, text, group string }
 
-// plainOptions returns options whose texts are their values.
 func plainOptions(values ...string) (options []menuOption) {
 	for _, v := range values {
 		options = append(options, menuOption{value: v, text: v})
@@ -473,7 +472,6 @@ func (f formField) isEngineFlag() bool { return f.flag == tpField.flag || f.flag
 
 func (f formField) quotedLabel() string { return "“" + f.label + "”" }
 
-// isCatalogueName reports whether the field takes the name of a model or a GPU.
 func (f formField) isCatalogueName() bool {
 	return f.configKey == modelField.configKey || f.configKey == gpuField.configKey
 }
@@ -486,7 +484,6 @@ func withoutFields(fields []formField, omitted ...formField) []formField {
 	return lists.Filter(fields, func(f formField) bool { return !containsField(omitted, f) })
 }
 
-// setupField returns the field of a setup that sets a key.
 func setupField(key string) (f formField, ok bool) {
 	i := slices.IndexFunc(setupFields, func(f formField) bool { return f.setsKey(key) })
 	if i < 0 {

@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// formRenderer renders the controls with the values of a URL.
 type formRenderer struct {
 	formValues
 	catalogue *catalogue
@@ -215,8 +214,8 @@ func (r formRenderer) control(field formField, setupLetter string) g.Node {
 		g.If(!field.required, h.Placeholder(placeholder)),
 	)
 	if options != nil {
-		// The script labels the empty option with the value in use. The menu offers that value too, so a group tells
-		// the two apart.
+		// The script labels the empty option with the value in use.
+		// The menu offers that value too, so a group tells the two apart.
 		if setupLetter != "" && options[0].value == "" {
 			options[0].group = "If not set"
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// formValues holds the values of a form or of a URL's query.
 type formValues url.Values
 
 // get returns the value of a field, or its example value if the form lacks the field.
@@ -78,7 +77,6 @@ func (v formValues) loadField() formField {
 
 func (v formValues) userLoad() float64 { return toNumber(v.get(v.loadField())) }
 
-// requestFields returns the fields that describe the requests.
 func (v formValues) requestFields() []formField {
 	if v.hasLog() || v.loadKind() == byScale {
 		return logFields
@@ -167,8 +165,8 @@ func (s *Server) validateForm(ctx context.Context, v formValues) (*checkedForm, 
 	return form, nil
 }
 
-// hasCorrection reports whether the form has a correction: a fit that names the model and the server it was measured
-// on.
+// hasCorrection reports whether the form has a correction: a fit that names the model and the
+// server it was measured on.
 func (cf *checkedForm) hasCorrection() bool {
 	return slices.ContainsFunc(cf.filesBySlot[fittedFile], func(file upload) bool { return file.fittedModel != "" })
 }
@@ -324,7 +322,6 @@ func (cf *checkedForm) checkLoadAndSLO() *commandError {
 	return nil
 }
 
-// systemPromptPercent returns the length of the system prompt as a percentage of the prompt's length.
 func (v formValues) systemPromptPercent() float64 {
 	return 100 * toNumber(v.get(prefixField)) / max(1, toNumber(v.get(inputField)))
 }

@@ -49,8 +49,8 @@ func simulatedSetups(setups []*setupResult) []*setupResult {
 }
 
 // bestSetup returns the setup for the headline: the cheapest that meets the SLO, or else the first that was simulated,
-// or nil. If a setup that meets the SLO lacks a price, setups are compared by GPUs (GPU-hours for a batch), and byPrice
-// is false.
+// or nil. If a setup that meets the SLO lacks a price, setups are compared by GPUs (GPU-hours for a batch),
+// and byPrice is false.
 func bestSetup(setups []*setupResult) (best *setupResult, byPrice bool) {
 	setups = simulatedSetups(setups)
 	meeting := slices.DeleteFunc(slices.Clone(setups), func(setup *setupResult) bool { return !setup.meetsSLO() })

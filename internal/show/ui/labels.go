@@ -43,8 +43,8 @@ func (v formValues) namedFields(setupLetter string) fieldsByName {
 	return fields
 }
 
-// keepOnlyFlags removes the entries for keys, so that a message about a configuration file keeps the keys that the user
-// wrote there.
+// keepOnlyFlags removes the entries for keys, so that a message about a configuration file keeps the
+// keys that the user wrote there.
 func (fields fieldsByName) keepOnlyFlags() {
 	maps.DeleteFunc(fields, func(name string, _ formField) bool { return !strings.HasPrefix(name, "--") })
 }

@@ -17,8 +17,8 @@ const (
 )
 
 // rebuiltTraffic holds the requests that a command has rebuilt from servers' counters. Their lengths and prefixes
-// depend on the server that the command simulates, so they are rebuilt once, and all other commands read the resulting
-// file.
+// depend on the server that the command simulates, so they are rebuilt once,
+// and all other commands read the resulting file.
 type rebuiltTraffic struct {
 	command     command
 	file        upload

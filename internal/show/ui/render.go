@@ -59,7 +59,6 @@ func (cf *checkedForm) loadUnitFor(load float64) string {
 	return cf.loadUnit()
 }
 
-// loadText formats a load with its unit.
 func (cf *checkedForm) loadText(load float64) string {
 	if load == 1 && cf.loadField().configKey == scaleField.configKey {
 		return "the traffic of the " + page.Plural(float64(len(cf.filesBySlot[logFile])), "log")

@@ -29,8 +29,8 @@ var (
 	fixedCacheFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}
 )
 
-// fleetSearch is a run of "recommend" with the settings of a setup, on the GPUs of all setups that share these
-// settings.
+// fleetSearch is a run of "recommend" with the settings of a setup,
+// on the GPUs of all setups that share these settings.
 type fleetSearch struct {
 	form        *checkedForm
 	setupLetter string
@@ -65,8 +65,8 @@ func (s *fleetSearch) costsMoreThan(usd float64) bool {
 		!slices.ContainsFunc(s.gpus, func(gpu string) bool { return toNumber(s.pricesByGPU[gpu]) <= usd })
 }
 
-// pricesByGPU maps each GPU type of the setups and of otherGPUs to its lowest price in the form, or to "" if it has
-// none.
+// pricesByGPU maps each GPU type of the setups and of otherGPUs to its lowest price in the form,
+// or to "" if it has none.
 func (cf *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	prices := map[string]string{}
 	offer := func(gpu, price string) {
@@ -84,8 +84,8 @@ func (cf *checkedForm) pricesByGPU(setups []*setupResult) map[string]string {
 	return prices
 }
 
-// withoutSearchPools returns a copy of the form without the prefill and decode pools that an earlier search gave a
-// setup.
+// withoutSearchPools returns a copy of the form without the prefill and decode pools that an
+// earlier search gave a setup.
 func (cf *checkedForm) withoutSearchPools(setupLetter string) *checkedForm {
 	clone := *cf
 	clone.formValues = maps.Clone(cf.formValues)

@@ -41,8 +41,8 @@ const (
 // maxDescriptionBytes is how much of a file is searched for the description of a model or a server.
 const maxDescriptionBytes = 4 << 20
 
-// fewTasks is the number of agent tasks below which a log counts as a sample, whose start times do not represent a real
-// load.
+// fewTasks is the number of agent tasks below which a log counts as a sample,
+// whose start times do not represent a real load.
 const fewTasks = 100
 
 // benchmarkFormats are the formats of traces that benchmark tools write as their results.
@@ -56,8 +56,8 @@ var (
 	sectionKey          = regexp.MustCompile(`(?m)^(trace|engine|latency|cluster|sla) *:\s*($|[{#])`)
 )
 
-// whyUnusable returns the reason why the page cannot use a file that only the command line accepts, or "" for other
-// files.
+// whyUnusable returns the reason why the page cannot use a file that only the command line accepts,
+// or "" for other files.
 func whyUnusable(text []byte) string {
 	switch gjson.GetBytes(text, "schema").Str {
 	case rundir.InfoSchema, metrics.SummarySchema, study.SweepSchema, study.RecommendationSchema:

@@ -71,7 +71,6 @@ func (v formValues) uploadIDs(s uploadSlot) []string {
 	return strings.FieldsFunc(v.get(s.formField), func(c rune) bool { return c == ',' })
 }
 
-// describesServer reports whether a setup has a launch line or the files of a server.
 func (v formValues) describesServer(setupLetter string) bool {
 	return v.launchLine(setupLetter) != "" || len(v.uploadIDs(serverSlot.forSetup(setupLetter))) > 0
 }

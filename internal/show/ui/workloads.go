@@ -14,8 +14,8 @@ type namedWorkload struct {
 	name, source                                       string
 	input, output, spread, cachedPercent, pauseSeconds string
 
-	// load and ttftMs are example values that suit these requests: the page's initial setup meets that TTFT at that
-	// load.
+	// load and ttftMs are example values that suit these requests: the page's initial setup
+	// meets that TTFT at that load.
 	load, ttftMs string
 }
 
@@ -34,7 +34,6 @@ var namedWorkloads = []namedWorkload{
 		source: "From 13 sessions in Weka’s traces. It counts agents at work, without their long breaks."},
 }
 
-// fieldValues returns the values that give the form this workload.
 func (w namedWorkload) fieldValues() url.Values {
 	return url.Values{
 		inputField.name:  {w.input},

@@ -165,8 +165,8 @@ func Task(singleCalls bool) string {
 	return "task"
 }
 
-// InClass returns the words that name a request class after an attainment. An empty name means all requests, and gives
-// "".
+// InClass returns the words that name a request class after an attainment.
+// An empty name means all requests, and gives "".
 func InClass(name string) string {
 	if name == "" {
 		return ""

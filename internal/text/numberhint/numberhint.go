@@ -24,7 +24,6 @@ var timeUnitByEnding = map[string]time.Duration{
 	"seconds": time.Second,
 }
 
-// secondsByRateUnit holds the period of each unit of a rate.
 var secondsByRateUnit = map[string]float64{
 	"/s":    1,
 	"/sec":  1,

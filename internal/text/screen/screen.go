@@ -14,8 +14,8 @@ import (
 // DefaultWidth is the width to use where one is needed and there is no terminal.
 const DefaultWidth = 80
 
-// Width returns w's width if w is a [Writer], else COLUMNS (POSIX.1, section 8.3), else the width of the terminal, else
-// 0.
+// Width returns w's width if w is a [Writer], else COLUMNS (POSIX.1, section 8.3),
+// else the width of the terminal, else 0.
 func Width(w io.Writer) int {
 	if fitted, ok := w.(Writer); ok {
 		return fitted.Width

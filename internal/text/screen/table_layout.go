@@ -14,8 +14,8 @@ import (
 // TextWidth returns the width of a text on a screen.
 func TextWidth(s string) int { return text.StringWidthWithoutEscSequences(s) }
 
-// tableLayout lays out a table's cells on a screen. It may wrap headers, long row names and a final text column, but no
-// other cells.
+// tableLayout lays out a table's cells on a screen.
+// It may wrap headers, long row names and a final text column, but no other cells.
 type tableLayout struct {
 	headerRows, rows   [][]Cell // headerRows has a row for each line of the header
 	width, gap         int

@@ -42,8 +42,8 @@ type remedy struct {
 }
 
 // New returns an error with a free-form statement, written without an initial capital or a full stop. The format is
-// that of [fmt.Errorf]. An error among the arguments contributes its statement in that position, and its remedies
-// below.
+// that of [fmt.Errorf]. An error among the arguments contributes its statement in that position,
+// and its remedies below.
 func New(format string, args ...any) *Error {
 	wrapper := fmt.Errorf(format, args...)
 	e := &Error{statement: newPhrase(format, args), cause: errors.Unwrap(wrapper)}
@@ -83,8 +83,8 @@ func (e *Error) At(place string) *Error {
 	return &changed
 }
 
-// OfFlag tells programs which flag is at fault. Constructors such as [Invalid] do that themselves if their subject is a
-// flag.
+// OfFlag tells programs which flag is at fault. Constructors such as [Invalid] do that themselves if
+// their subject is a flag.
 func (e *Error) OfFlag(flag string) *Error {
 	changed := *e
 	changed.flagAtFault = flag

@@ -22,8 +22,8 @@ const (
 // wrapVerbs turns the verb of fmt.Errorf into one that fmt.Sprintf knows.
 var wrapVerbs = strings.NewReplacer("%%", "%%", "%w", "%v")
 
-// newPhrase renders the phrase at once unless it may mention settings, because the caller may reuse the buffers of the
-// arguments.
+// newPhrase renders the phrase at once unless it may mention settings,
+// because the caller may reuse the buffers of the arguments.
 func newPhrase(format string, args []any) lazyPhrase {
 	p := lazyPhrase{wrapVerbs.Replace(format), slices.Clone(args)}
 	awaitsNames := false
@@ -84,7 +84,6 @@ func (p lazyPhrase) mentionedKeys(s nameScope) (keys []string) {
 	return keys
 }
 
-// quotedErrors returns the errors among the arguments.
 func (p lazyPhrase) quotedErrors(s nameScope) (quoted []*Error) {
 	for _, arg := range p.args {
 		switch arg := arg.(type) {

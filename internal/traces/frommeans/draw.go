@@ -120,7 +120,6 @@ func (s *callSample) fitOutputs() error {
 	return nil
 }
 
-// scaledLength returns a scaled draw as a length from 1 to maxLength.
 func scaledLength(scale float64, draw float32, maxLength int) int {
 	return int(max(1, min(math.Round(scale*float64(draw)), float64(maxLength))))
 }

@@ -11,8 +11,8 @@ import (
 // DrawCache holds the most recent draws of the runs of one study, since the traffic does not depend on the fleet. A run
 // gets the same calls with or without the cache. Goroutines may share it, and a nil DrawCache stores nothing.
 type DrawCache struct {
-	// MostBytes limits [DrawCache.Bytes]; 0 means no limit. The latest draw is never evicted, since its run holds it
-	// anyway.
+	// MostBytes limits [DrawCache.Bytes]; 0 means no limit.
+	// The latest draw is never evicted, since its run holds it anyway.
 	MostBytes float64
 
 	mu      sync.Mutex
@@ -29,7 +29,6 @@ type cachedDraw struct {
 	value any // a function that returns the draw
 }
 
-// drawKey holds the inputs that determine a draw.
 type drawKey struct {
 	traffic  Traffic
 	numCalls int

@@ -23,8 +23,8 @@ func DefaultsToFixedLengths(arrivals *workload.Settings, w metrics.Window, limit
 }
 
 // IsBenchmark reports whether the load is a closed loop that ends after a number of requests, all of which are drawn
-// and measured, because a warm-up could use them up. A loop with more than [maxCalls] requests is measured as a steady
-// load instead.
+// and measured, because a warm-up could use them up.
+// A loop with more than [maxCalls] requests is measured as a steady load instead.
 func IsBenchmark(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) bool {
 	return isCountedLoop(arrivals, w, limits) && *limits.Requests <= maxCalls
 }

@@ -252,8 +252,8 @@ func (t *Traffic) conversationS(arrivals *workload.Settings) float64 {
 }
 
 // WarmUpWithin returns a warm-up of 0 s if the default warm-up at a rate would use over a quarter of limits.Requests,
-// since mostly the end of the run would then be measured. Otherwise, and if the run never reaches the limit, it returns
-// nil.
+// since mostly the end of the run would then be measured.
+// Otherwise, and if the run never reaches the limit, it returns nil.
 func (t *Traffic) WarmUpWithin(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) *metrics.WarmUp {
 	if arrivals.Rate == nil || limits.Requests == nil {
 		return nil
@@ -389,8 +389,8 @@ func ExplainShortfall(summary *metrics.Summary) {
 // SpreadAdvice ends a finding about the longest prompts of assumed traffic.
 var SpreadAdvice = advice.On("trace.spread", "If your lengths vary less, say so, as with --set trace.spread=0.3.")
 
-// missesSLOInTail reports whether a run that is not saturated misses its SLO, with a median TTFT below the limit and a
-// p99 above it.
+// missesSLOInTail reports whether a run that is not saturated misses its SLO,
+// with a median TTFT below the limit and a p99 above it.
 func missesSLOInTail(s *metrics.Summary) bool {
 	if s.Goodput == nil || s.Goodput.SLA.TTFTMs == nil || *cmp.Or(s.Saturation.State, new(false)) {
 		return false

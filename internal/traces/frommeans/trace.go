@@ -19,12 +19,11 @@ type callTiming struct {
 	startsMs      []float64 // start times of the conversations, or nil if they are untimed
 	hasPauses     bool      // between the calls of a conversation
 	hasFinalPause bool      // a pause follows the last call too, as for a user who starts anew
-	// untilMs is the cutoff: a later turn is dropped if it would start after this time even on an infinitely fast
-	// fleet.
+	// untilMs is the cutoff: a later turn is dropped if it would start after this time even on
+	// an infinitely fast fleet.
 	untilMs float64
 }
 
-// conversations yields the index and the calls of each conversation.
 func (s *callSample) conversations(timing *callTiming) iter.Seq2[int, []sampledCall] {
 	return func(yield func(int, []sampledCall) bool) {
 		rest := s.calls
@@ -196,8 +195,8 @@ func (s *sampleSource) firstPrompt(tokens int) *token.Seq {
 	return s.newTokens(tokens, s.SystemPrompt/s.blockSize())
 }
 
-// newTokens returns a sequence that starts with numSystemBlocks blocks of the system prompt. Its other blocks get new
-// ids.
+// newTokens returns a sequence that starts with numSystemBlocks blocks of the system prompt.
+// Its other blocks get new ids.
 func (s *sampleSource) newTokens(numTokens, numSystemBlocks int) *token.Seq {
 	size := s.blockSize()
 	ids := make([]uint64, (numTokens+size-1)/size)

@@ -58,8 +58,8 @@ func (t *Traffic) measureTimes(servers []Server, originMs int64, outputTokens fl
 	}
 }
 
-// Simulator runs a trace on a simulation of the observed servers. It calls row for each request, and may stop once row
-// returns false.
+// Simulator runs a trace on a simulation of the observed servers.
+// It calls row for each request, and may stop once row returns false.
 type Simulator func(t trace.Trace, row func(*metrics.Row) bool) error
 
 // maxPrefixesPerServer limits the shared prefixes that [Traffic.Check] tries.

@@ -113,8 +113,8 @@ func Rebuild(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	}
 	traffic.Servers, traffic.Ranks = peakFleetSize(servers)
 
-	// Draw each server's lengths and arrival times. A server that has finished no request gets the fleet's mean
-	// lengths.
+	// Draw each server's lengths and arrival times. A server that has finished no request
+	// gets the fleet's mean lengths.
 	rate := rateBySecond(servers, counts, totals.Span)
 	random := arrival.NewRand(0, "rebuilt")
 	for i := range servers {

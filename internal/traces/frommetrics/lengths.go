@@ -136,8 +136,8 @@ func (l Lengths) sample(n, context int, room func(i int) int, random *arrival.Ra
 }
 
 // fitOutputs moves output tokens to the requests that have room for them, since histograms do not say which output
-// belongs to which prompt. If a single length fills the context, the server must have had a longer context, and nothing
-// is moved.
+// belongs to which prompt. If a single length fills the context, the server must have had a longer context,
+// and nothing is moved.
 func fitOutputs(prompts, outputs []int32, context int) []int32 {
 	if int(max(slices.Max(prompts), slices.Max(outputs))) >= context {
 		return outputs
@@ -213,8 +213,8 @@ func roundKeepingSum(lengths []float64) []int32 {
 }
 
 // distributeHits gives each request the hit rate of the step in which the cache was queried for its tokens. It finds
-// this step from the running totals, because vLLM counts hits when it admits a request, but lengths when the request
-// ends.
+// this step from the running totals, because vLLM counts hits when it admits a request,
+// but lengths when the request ends.
 func distributeHits(steps []Step, requests []request) {
 	queried := []float64{0}
 	hits := []float64{0}

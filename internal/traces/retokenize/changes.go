@@ -22,8 +22,8 @@ func (c *changeSummary) add(other changeSummary) {
 	c.lostOutput += other.lostOutput
 }
 
-// notableLoss is the smallest loss that is reported, as a fraction of the recorded tokens. Tokenizers usually differ by
-// less.
+// notableLoss is the smallest loss that is reported, as a fraction of the recorded tokens.
+// Tokenizers usually differ by less.
 const notableLoss = 0.1
 
 // notes describes what the conversion added to preserve the recorded work, and what was still lost.

@@ -97,8 +97,8 @@ func (c *taskConverter) renderReply(reply, tools json.RawMessage) (string, error
 var fillerWords = strings.Fields(`a I the of to and in is it that for on with as this we then so if not but or be can will should need
 	first next now check look find read write call test case file line code value result step way part each all one two more other`)
 
-// fillerText returns random words with the given number of tokens. Tokenizers split text at spaces, so the tokens of
-// words add up.
+// fillerText returns random words with the given number of tokens.
+// Tokenizers split text at spaces, so the tokens of words add up.
 func (c *taskConverter) fillerText(seed uint64, tokens int) string {
 	sizes := make([]int, len(fillerWords))
 	for i, word := range fillerWords {

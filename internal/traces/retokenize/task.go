@@ -54,7 +54,6 @@ type TaskStats struct {
 	changes      changeSummary
 }
 
-// taskConverter is the state of converting one task.
 type taskConverter struct {
 	*Target
 	task              *trace.Task

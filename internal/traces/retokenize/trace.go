@@ -61,8 +61,8 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 }
 
 // SharingNote returns a note if a trace's prefixes contradict its reported cached tokens. Otherwise, for a recording of
-// several tasks without token ids, it says what they share as long as they are not retokenized. It is empty for other
-// traces.
+// several tasks without token ids, it says what they share as long as they are not retokenized.
+// It is empty for other traces.
 func SharingNote(source trace.Trace) string {
 	h := source.Header()
 	if note := hitRateNote(source); note != "" {

@@ -9,8 +9,8 @@ const (
 	// InferredSessions: a call with a cache hit continues the latest call that matches the hit. Opposite: it continues
 	// the oldest such call.
 	InferredSessions = "inferred_sessions"
-	// LostHits: the hits that no row explains are lost, even ten minutes into the log. Opposite: all hits come from one
-	// shared prefix.
+	// LostHits: the hits that no row explains are lost, even ten minutes into the log.
+	// Opposite: all hits come from one shared prefix.
 	LostHits = "lost_hits"
 	// UnexplainedHits: a hit that no logged session explains may be lost. Opposite: such hits come from one shared
 	// prefix, so that a simulated server has the hits that the logged one had.
@@ -21,8 +21,8 @@ const (
 	FailedAnswers = "failed_answers"
 	// WholeSteps: rebuilt arrivals are spread over the step between two samples. Opposite: they fall in its first half.
 	WholeSteps = "whole_steps"
-	// AssumedConversations: the hits of rebuilt traffic come from conversations. Opposite: they come from one shared
-	// prefix.
+	// AssumedConversations: the hits of rebuilt traffic come from conversations.
+	// Opposite: they come from one shared prefix.
 	AssumedConversations = "assumed_conversations"
 	// TodaysHits: rebuilt traffic repeats only the tokens that were cache hits under a router that ignores prompts.
 	// Opposite: it repeats more, since each server had only a fraction of the repeats in its cache.

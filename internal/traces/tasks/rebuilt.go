@@ -9,8 +9,8 @@ const (
 	Refuted = "refuted"
 )
 
-// UnknownFormatError reports files that are not traces. It holds them for another reader, because a pipe cannot be
-// opened again.
+// UnknownFormatError reports files that are not traces.
+// It holds them for another reader, because a pipe cannot be opened again.
 type UnknownFormatError struct {
 	Inputs []*trace.Input
 	Err    error

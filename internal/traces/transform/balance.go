@@ -21,7 +21,6 @@ func demandOf(input, unseen, output float64) demandVector {
 	return demandVector{input, unseen, output, input * input, input * output}
 }
 
-// plusScaled returns d + factor × other.
 func (d demandVector) plusScaled(factor float64, other demandVector) demandVector {
 	for i := range d {
 		d[i] += float64(factor * other[i])

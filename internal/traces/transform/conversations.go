@@ -92,8 +92,8 @@ func (p *Pool) findPredecessors() []int {
 			continue
 		}
 
-		// A prompt looks like a next turn if it is longer than the candidate's, and repeats at least half of its
-		// blocks.
+		// A prompt looks like a next turn if it is longer than the candidate's,
+		// and repeats at least half of its blocks.
 		candidate := &p.tasks[deepest.last].Nodes[0]
 		isNextTurn := call.InputTokens > candidate.InputTokens && 2*numMatched >= numBlocks[deepest.last]
 		forks[i] = forkPoint{deepest.first, numMatched}

@@ -76,8 +76,8 @@ func NewCycle(t trace.Trace) (*Cycle, error) {
 	return cycle, nil
 }
 
-// promptReuse is the length of the prefix that a prompt shares with earlier calls, and the latest call that had this
-// whole prefix.
+// promptReuse is the length of the prefix that a prompt shares with earlier calls,
+// and the latest call that had this whole prefix.
 type promptReuse struct{ tokens, sourceCall int }
 
 // findReuse returns the reuse of each call, and sets c.reuseDistance.

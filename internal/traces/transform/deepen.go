@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// maxPromptTokens limits the prompts that [Deepen] makes.
 const maxPromptTokens = 100_000_000
 
 // Deepen makes prompts and their shared prefixes factor times as long. As in AISimulate 0.13,

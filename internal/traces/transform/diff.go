@@ -101,8 +101,8 @@ func (d *Difference) compareTask(task string, a, b []string) {
 	d.Same++
 }
 
-// diffJSON lists the fields in which two JSON values differ. In a list it stops at the first differing
-// element.
+// diffJSON lists the fields in which two JSON values differ.
+// In a list it stops at the first differing element.
 func diffJSON(path string, a, b gjson.Result) (changes []Change) {
 	switch {
 	case a.Raw == b.Raw:

@@ -132,8 +132,8 @@ func busiestHour(tokens []float64) (start int, fraction float64) {
 }
 
 // cutBursts marks the minutes of each burst, plus one minute before it and two in which its queue drains, and clears
-// their tokens. If these minutes hold over half of all tokens, they are the usual traffic, and none is marked or
-// cleared.
+// their tokens. If these minutes hold over half of all tokens, they are the usual traffic,
+// and none is marked or cleared.
 func cutBursts(tokens []float64) []bool {
 	const farAbove = 1.5
 	start, _ := busiestHour(tokens)

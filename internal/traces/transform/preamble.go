@@ -102,7 +102,6 @@ func readOpening(n *trace.Node, earlier map[string]callOpening) (opening callOpe
 	return opening
 }
 
-// listText returns the text of a list, or "" if it is empty.
 func listText(list gjson.Result) string {
 	if !list.Get("0").Exists() {
 		return ""
@@ -110,7 +109,6 @@ func listText(list gjson.Result) string {
 	return list.Raw
 }
 
-// leadingSystem returns the system messages at the start of a chat.
 func leadingSystem(messages gjson.Result) (text string) {
 	messages.ForEach(func(_, m gjson.Result) bool {
 		role := m.Get("role").Str

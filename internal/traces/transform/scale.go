@@ -297,7 +297,6 @@ func (s *Scaled) Report(original *trace.Report) trace.Report {
 	return report
 }
 
-// addToReport adds copies of a task to the totals of a report.
 func addToReport(report *trace.Report, t *trace.Task, copies int) {
 	report.Tasks += copies
 	for i := range t.Nodes {

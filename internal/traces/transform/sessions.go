@@ -53,8 +53,8 @@ func sessionOf(t *trace.Task) string {
 }
 
 // appendTurn adds a call that arrived gapMs after the task's last call. If the last call's duration was recorded, the
-// new call keeps its pause after the answer. Otherwise it keeps the gap between the arrivals, but also waits for the
-// answer.
+// new call keeps its pause after the answer. Otherwise it keeps the gap between the arrivals,
+// but also waits for the answer.
 func appendTurn(t *trace.Task, n trace.Node, gapMs float64) {
 	if !(gapMs > 0) { // NaN for untimed calls
 		gapMs = 0

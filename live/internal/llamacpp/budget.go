@@ -53,8 +53,8 @@ func (f *Forcer) findBudget(ctx context.Context, tokens []token) (members map[st
 
 // probeBudget learns two things from one completion: whether a reasoning budget dictates tokens, and which tokens end a
 // generation. With ignore_eos, the server lists the end tokens among its logit biases. The prompt ends with the start
-// tag, to test that the server ignores a tag in the prompt. Otherwise the server would dictate tokens where the grammar
-// forbids them.
+// tag, to test that the server ignores a tag in the prompt.
+// Otherwise the server would dictate tokens where the grammar forbids them.
 func (f *Forcer) probeBudget(ctx context.Context) error {
 	const startTag, endTag = "a", "b c"
 	start, err := f.vocabulary.tokenize(ctx, startTag)

@@ -33,8 +33,8 @@ func grammarTokens(tokens []token) ([]token, error) {
 }
 
 // tokenRun is the range [from, to) of an output's tokens, of which the first completes no character. llama.cpp rejects
-// such a token even if the grammar lists its id. So the grammar also offers the run's characters (text) as an
-// alternative.
+// such a token even if the grammar lists its id. So the grammar also offers the run's
+// characters (text) as an alternative.
 type tokenRun struct {
 	from, to int
 	text     string

@@ -12,7 +12,6 @@ import (
 // Post sends a JSON request to a path of the server, and decodes the response into answer.
 type Post func(ctx context.Context, path string, request map[string]any, answer any) error
 
-// token is an id with its bytes.
 type token struct {
 	id    uint32
 	piece string
@@ -35,8 +34,8 @@ type vocabulary struct {
 	pieceByID   map[uint32]string
 }
 
-// lookUpTokens returns the ids with their bytes. Only /tokenize reveals the bytes of a token with an incomplete
-// character.
+// lookUpTokens returns the ids with their bytes. Only /tokenize reveals the bytes of a token
+// with an incomplete character.
 func (v *vocabulary) lookUpTokens(ctx context.Context, ids []uint32) (tokens []token, err error) {
 	for _, id := range ids {
 		if int64(id) >= int64(v.size) {

@@ -47,7 +47,6 @@ type Cassette struct {
 	Altered string
 }
 
-// recordedCall is a recorded request with its response.
 type recordedCall struct {
 	name, session string
 	request
@@ -216,8 +215,8 @@ func (c *Cassette) dropUnrecordedRest(r *request) {
 	}
 }
 
-// rankUnplayed returns the unplayed calls, sorted first by whether they match toolIDsDigest, and then by whether they
-// match session.
+// rankUnplayed returns the unplayed calls, sorted first by whether they match toolIDsDigest,
+// and then by whether they match session.
 func rankUnplayed(calls []*recordedCall, toolIDsDigest uint64, session string) []*recordedCall {
 	calls = slices.DeleteFunc(slices.Clone(calls), (*recordedCall).isPlayed)
 	slices.SortStableFunc(calls, func(a, b *recordedCall) int {
@@ -300,8 +299,8 @@ func (c *Cassette) noMatchError(incoming *request, dates dateMatcher) error {
 	for _, call := range c.calls {
 		diffs := dates.remainingDifferences(incoming.differences(&call.request))
 
-		// The call with the fewest differences wins, and then the one with the longest common prefix in its first
-		// difference.
+		// The call with the fewest differences wins, and then the one with the longest common
+		// prefix in its first difference.
 		score := -len(diffs) << 32
 		if len(diffs) > 0 {
 			score += diffs[0].commonPrefixLen()

@@ -48,7 +48,6 @@ var (
 	dateContinuation = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
 )
 
-// formatDate formats a day in one of the dateLayouts.
 func formatDate(day time.Time, layout string) string {
 	return strings.Replace(day.Format(layout), "#", cmp.Or(ordinalSuffixes[day.Day()], "th"), 1)
 }

@@ -37,8 +37,8 @@ type exchange struct {
 }
 
 // AppendExchange appends the value of the "exchange" field of a call's line in the call log. tape is the call's
-// response as JSON, or nil. The tape and the messages are copied without encoding them again, because they are most of
-// the log.
+// response as JSON, or nil. The tape and the messages are copied without encoding them again,
+// because they are most of the log.
 func AppendExchange(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
 	exch := exchange{Session: c.Who.Session, Sampling: c.Sampling, SamplingVersion: c.SamplingVersion, Other: c.Other}
 	var messages []json.RawMessage

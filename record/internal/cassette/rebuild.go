@@ -63,15 +63,14 @@ func rebuildTape(c *journal.Call) *journal.Tape {
 	return tape
 }
 
-// withMembers returns a copy of o with changes applied.
 func withMembers(o, changes jsonObject) jsonObject {
 	o = maps.Clone(o)
 	maps.Copy(o, changes)
 	return o
 }
 
-// buildCompletion builds a response of OpenAI's completions or chat API, both as one body and as the events of a
-// stream.
+// buildCompletion builds a response of OpenAI's completions or chat API,
+// both as one body and as the events of a stream.
 func buildCompletion(c *journal.Call, reply gjson.Result) (body jsonObject, events []jsonObject) {
 	choice := jsonObject{"index": 0, "finish_reason": cmp.Or(c.Finish, "stop")}
 	body = jsonObject{

@@ -128,7 +128,6 @@ func parseMessages(api string, list gjson.Result) (messages []message) {
 	return messages
 }
 
-// positionedPart is a message part with its place in the conversation.
 type positionedPart struct {
 	*messagePart
 	messageNumber int // position of its message, from 1

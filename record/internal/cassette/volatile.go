@@ -68,8 +68,8 @@ func volatileNames(text string) (namesByWord map[string][]string, words []string
 }
 
 // findAliases pairs each recorded id or path with the one that follows the same word in the request, and returns the
-// longest names first. A recorded name that the request still has gets no alias, because only its place in a list may
-// have changed.
+// longest names first. A recorded name that the request still has gets no alias,
+// because only its place in a list may have changed.
 func findAliases(differences []requestDiff) (aliases []nameAlias) {
 	known := map[string]bool{}
 	for _, d := range differences {

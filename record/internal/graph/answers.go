@@ -60,8 +60,8 @@ func (x *callIndex) findAuthor(answers []uint64, accept func(*pendingNode) bool)
 	return best, tied
 }
 
-// historyMatchScore returns the length of the common suffix. Equal lists get one more, so that they win over a mere
-// suffix.
+// historyMatchScore returns the length of the common suffix.
+// Equal lists get one more, so that they win over a mere suffix.
 func historyMatchScore(a, b []uint64) (n int) {
 	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
 		n++

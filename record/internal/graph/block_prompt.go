@@ -52,8 +52,8 @@ func (n *pendingNode) inheritPreamble() {
 //
 // Without token ids, a trace can state a shared prefix in two ways. Within a task, a call extends an earlier call and
 // keeps some of its tokens (extendedCall and keepTokens). Between tasks, prompts have equal block ids, which the prefix
-// cache treats as equal content. A prompt cannot combine the two ways, and only extending a call can reuse that call's
-// output.
+// cache treats as equal content. A prompt cannot combine the two ways,
+// and only extending a call can reuse that call's output.
 type blockPrompt struct {
 	numTokens int32
 	runs      []blockRun
@@ -133,8 +133,8 @@ func (b *builder) sharePrefixes() {
 		}
 	}
 
-	// Block ids are dropped if nothing is shared through them. Otherwise they replace a prompt's link to an earlier
-	// call.
+	// Block ids are dropped if nothing is shared through them.
+	// Otherwise they replace a prompt's link to an earlier call.
 	for _, node := range b.traceCalls {
 		if !matcher.hasSharedBlocks {
 			node.blockPrompt = nil
@@ -184,8 +184,8 @@ func (m *prefixMatcher) add(node *pendingNode, reader *journalReader) {
 	}
 }
 
-// applyMatch lets a prompt start with the tokens of a match, unless the prompt keeps more tokens of its own
-// conversation.
+// applyMatch lets a prompt start with the tokens of a match,
+// unless the prompt keeps more tokens of its own conversation.
 func (m *prefixMatcher) applyMatch(node *pendingNode, match prefixMatch) {
 	switch {
 	case match.earlierCall == nil || match.numTokens < node.keepTokens:
@@ -243,8 +243,8 @@ func (m *prefixMatcher) ensurePrefixBlocks(node *pendingNode, tokens int32) []bl
 	return node.blockPrompt.prefixRuns(tokens)
 }
 
-// assignBlockIDs gives a prompt block ids: first the shared ones, and then ids of its own, from a scope that is unique
-// to the call.
+// assignBlockIDs gives a prompt block ids: first the shared ones, and then ids of its own,
+// from a scope that is unique to the call.
 func (m *prefixMatcher) assignBlockIDs(node *pendingNode, shared []blockRun) {
 	m.hasSharedBlocks = m.hasSharedBlocks || len(shared) > 0
 

@@ -9,8 +9,8 @@ import (
 
 // callIndex finds the call that a request continues. It holds the calls placed so far, under each key by which a later
 // request may refer to them. Its lists are in the order of the calls' starts. Messages are compared by digest: in a
-// [journal.ChatHistory], Chain[i] covers messages 0 to i, and Roles has a letter for each message (s, u, a, or t for a
-// tool).
+// [journal.ChatHistory], Chain[i] covers messages 0 to i, and Roles has a letter for each message (s, u, a,
+// or t for a tool).
 type callIndex struct {
 	byResponseID       map[string]*pendingNode
 	byConversationID   map[string]*pendingNode   // the latest call of each conversation that the server holds
@@ -112,8 +112,8 @@ func answersAfterLastResult(roles string) bool {
 }
 
 // matchDroppedResponse returns the call whose messages t repeats, followed by further user messages in place of that
-// call's response. An agent sends such a request when it rejects a response. The loop goes back over the trailing user
-// messages.
+// call's response. An agent sends such a request when it rejects a response.
+// The loop goes back over the trailing user messages.
 func (x *callIndex) matchDroppedResponse(t *journal.ChatHistory, accept func(*pendingNode) bool) *pendingNode {
 	for i := min(len(t.Chain), len(t.Roles)) - 1; i > 0 && t.Roles[i] == 'u' && t.Roles[i-1] != 'a'; i-- {
 		if o := x.bestCandidate(x.byHistory[t.Chain[i-1]], accept); o != nil {
@@ -124,8 +124,8 @@ func (x *callIndex) matchDroppedResponse(t *journal.ChatHistory, accept func(*pe
 }
 
 // matchMessagePrefix returns the call whose conversation is the longest prefix of chain. The evidence is
-// RepeatedMessages if the call's response follows there too, and RepeatedPrompt if another assistant message stands in
-// its place.
+// RepeatedMessages if the call's response follows there too,
+// and RepeatedPrompt if another assistant message stands in its place.
 func (x *callIndex) matchMessagePrefix(
 	chain []uint64, roles string, accept func(*pendingNode) bool,
 ) (*pendingNode, string) {

@@ -189,8 +189,8 @@ func (n *pendingNode) addQuotedInput(author *pendingNode, toolID string) {
 	}
 
 	// A framework may wrap a sub-agent's prompt, so that the asker can be found only from where the answer is quoted.
-	// prev is the asker if the sub-agent's first call began in the wait after prev, and has no other cause in that
-	// wait.
+	// prev is the asker if the sub-agent's first call began in the wait after prev,
+	// and has no other cause in that wait.
 	first := author
 	for !first.opensConversation() && first.continuedCall.startMs >= prev.endMs {
 		first = first.continuedCall

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// journalReader reads the tokens and the text of nodes from the journal. They are not kept in memory while the graph is
-// built.
+// journalReader reads the tokens and the text of nodes from the journal.
+// They are not kept in memory while the graph is built.
 type journalReader struct {
 	loader              *journal.Loader
 	callsBySeq          map[int64]*pendingNode

@@ -14,8 +14,8 @@ import (
 
 // A mark is an event that the agent reports to the recorder: the start or end of a tool run, the identity of an
 // upcoming call (invocation), the start of a sub-agent (spawn), or a wait for others (join). Marks and headers refer to
-// nodes by name, and what they state wins over all inference. To place a node is to fix its session tree and its stated
-// dependencies.
+// nodes by name, and what they state wins over all inference.
+// To place a node is to fix its session tree and its stated dependencies.
 
 // readMarks turns the agent's tool marks into nodes and indexes the other marks for their calls.
 func (b *builder) readMarks() {
@@ -218,7 +218,6 @@ func (b *builder) placeTool(node *pendingNode) {
 	b.addNode(node)
 }
 
-// firstPlacedByName returns the first placed node with one of the names.
 func (b *builder) firstPlacedByName(names []string) *pendingNode {
 	for _, name := range names {
 		for _, o := range b.nodesByName[name] {

@@ -44,7 +44,6 @@ func (b *builder) groupIntoTasks() {
 	}
 }
 
-// add counts one task, given its nodes.
 func (s *Size) add(nodes []*pendingNode) {
 	s.Tasks++
 	s.Nodes += len(nodes)
@@ -127,7 +126,6 @@ func (r *Recording) newTask(nodes []*pendingNode) *Task {
 	return task
 }
 
-// setCallFields sets the node fields that only calls have.
 func (r *Recording) setCallFields(node *trace.Node, pending *pendingNode) {
 	call, details := pending.call, node.Details
 	node.InputTokens, node.OutputTokens = pending.inputTokens, pending.outputTokens
@@ -167,7 +165,6 @@ func (r *Recording) setCallFields(node *trace.Node, pending *pendingNode) {
 	details.Recorded.IDs = idSourceLabel(pending.idSources())
 }
 
-// idSourceLabel combines the sources of input and output ids into one label.
 func idSourceLabel(input, output string) string {
 	switch {
 	case input == output || output == "":

@@ -57,8 +57,8 @@ func (x prefixIndex) insert(
 }
 
 // addAndMatch adds a prompt, and returns the earlier prompt with the longest common prefix and the number of their
-// equal parts. It compares the digests of whole parts first, and then the text of the first part that no earlier prompt
-// has.
+// equal parts. It compares the digests of whole parts first,
+// and then the text of the first part that no earlier prompt has.
 func (x prefixIndex) addAndMatch(node *pendingNode, reader *journalReader) (earlier *pendingNode, numEqualParts int) {
 	earlier, numEqualParts, earlierHasMore := x.insert(node, partKeys)
 	if numEqualParts < systemPart { // the model or the tools differ, so no text is compared

@@ -139,8 +139,8 @@ func (r *journalReader) locateMessage(node *pendingNode, i int) (*pendingNode, i
 	return node, i - max(0, node.call.Talk.Keep)
 }
 
-// messageEndOffset returns the bytes of a conversation's messages up to and including message i, or 0 if that is not
-// known.
+// messageEndOffset returns the bytes of a conversation's messages up to and including message i,
+// or 0 if that is not known.
 func (r *journalReader) messageEndOffset(node *pendingNode, i int) int {
 	if i < 0 {
 		return 0

@@ -113,8 +113,8 @@ func (b *builder) assignSession(node *pendingNode) {
 	}
 }
 
-// relatedCalls returns the call, in any task, that node continues. If there is none, it returns the calls of node's
-// origin.
+// relatedCalls returns the call, in any task, that node continues.
+// If there is none, it returns the calls of node's origin.
 func (b *builder) relatedCalls(node *pendingNode) []*pendingNode {
 	if prev, _ := b.placedCalls.findPredecessor(node, nil); prev != nil {
 		return []*pendingNode{prev}
@@ -130,8 +130,8 @@ func (b *builder) statedParent(session, headerParent string) string {
 	return headerParent
 }
 
-// mergeUnnamedTrees merges the trees of calls that one prompt quotes, since they belong to one job. Named trees stay
-// apart.
+// mergeUnnamedTrees merges the trees of calls that one prompt quotes, since they belong to one job.
+// Named trees stay apart.
 func (b *builder) mergeUnnamedTrees(calls []*pendingNode) {
 	for _, o := range calls {
 		if into := calls[0].tree; o.tree.isUnnamed && into.isUnnamed {
@@ -140,7 +140,6 @@ func (b *builder) mergeUnnamedTrees(calls []*pendingNode) {
 	}
 }
 
-// merge moves the nodes and the sessions of src into dst.
 func (f *sessionForest) merge(dst, src *sessionTree) {
 	if dst == src {
 		return

@@ -36,8 +36,8 @@ type conversationJSON struct {
 }
 
 // marshalConversation returns a call's conversation for the trace, or nil. The journal stores messages relative to any
-// earlier call, but the trace stores them relative to the call's predecessor in its task. call is node.call with its
-// text loaded.
+// earlier call, but the trace stores them relative to the call's predecessor in its task.
+// call is node.call with its text loaded.
 func (r *journalReader) marshalConversation(node *pendingNode, call *journal.Call) (json.RawMessage, error) {
 	talk := call.Talk
 	hasText := talk != nil && (len(talk.Messages) > 0 || talk.Prompt != "" || talk.Reply != nil)

@@ -32,8 +32,8 @@ func startingFrom(calls []*pendingNode, ms float64) []*pendingNode {
 	return calls[sort.Search(len(calls), func(i int) bool { return calls[i].startMs >= ms }):]
 }
 
-// startingNear returns up to maxCandidates calls that started within distanceMs of a time. The calls must be sorted by
-// their starts.
+// startingNear returns up to maxCandidates calls that started within distanceMs of a time.
+// The calls must be sorted by their starts.
 func startingNear(calls []*pendingNode, ms, distanceMs float64) []*pendingNode {
 	calls = startingFrom(calls, ms-distanceMs)
 	count := len(calls) - len(startingFrom(calls, ms+distanceMs))

@@ -14,7 +14,6 @@ type bulkMembers struct {
 	promptIDs, outputIDs, messages, tape, chunkMs jsonSlice
 }
 
-// jsonSlice is a JSON value and its offset in its line.
 type jsonSlice struct {
 	text   []byte
 	offset int
@@ -73,8 +72,8 @@ func jsonElements(container jsonSlice) iter.Seq2[[]byte, jsonSlice] {
 		var key []byte
 		depth, start := 0, 0
 
-		// Only the separators at depth 1 belong to the container. Strings are skipped, because they may contain
-		// separators.
+		// Only the separators at depth 1 belong to the container.
+		// Strings are skipped, because they may contain separators.
 		for i := 0; i < len(text); i++ {
 			switch c := text[i]; c {
 			case '"':

@@ -1,8 +1,8 @@
 package journal
 
 // withoutBaseMessages returns the entry to write, without the digests, roles and tool result ids (Answers) of the first
-// Keep messages, which the earlier call Base has. Every turn repeats the history, so a session's size would otherwise
-// be quadratic.
+// Keep messages, which the earlier call Base has.
+// Every turn repeats the history, so a session's size would otherwise be quadratic.
 func (e *Entry) withoutBaseMessages() *Entry {
 	if e.Call == nil || e.Call.Talk == nil || e.Call.Talk.Keep == 0 {
 		return e

@@ -70,8 +70,8 @@ func toValidUTF8(text []byte) []byte {
 	return bytes.ToValidUTF8(text, []byte("\ufffd"))
 }
 
-// decodeOutline parses the line at an offset into an outline, which keeps the locations of the large parts instead of
-// their content.
+// decodeOutline parses the line at an offset into an outline,
+// which keeps the locations of the large parts instead of their content.
 func (d *lineDecoder) decodeOutline(line []byte, offset int64) (entry Entry, ok bool) {
 	entry, bulk, ok := d.decode(line)
 	if !ok {

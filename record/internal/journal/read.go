@@ -25,16 +25,16 @@ type Journal struct {
 	Running bool     // its recorder is still writing
 	Notes   []string // warnings from its producer
 	// FromSpans is set if the journal was made of OpenTelemetry spans. BareTraces is then true for the id of each trace
-	// that is just one call. Such an id does not identify a job, because a job without a root span gets a new trace id
-	// for each call.
+	// that is just one call. Such an id does not identify a job,
+	// because a job without a root span gets a new trace id for each call.
 	FromSpans  bool
 	BareTraces map[string]bool
 	Digest     string // a hash of the input's bytes
 	file       io.ReaderAt
 }
 
-// Open indexes the journal at path. progress, if set, receives the fraction that has been read. The caller must close
-// the journal.
+// Open indexes the journal at path. progress, if set, receives the fraction that has been read.
+// The caller must close the journal.
 func Open(path string, progress func(fraction float64)) (*Journal, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -101,7 +101,6 @@ func Read(r io.ReaderAt, onLine func(offset int64)) (*Journal, error) {
 	return builder.Journal, nil
 }
 
-// indexBuilder holds the state of Read.
 type indexBuilder struct {
 	*Journal
 	lineDecoder

@@ -22,7 +22,6 @@ type tokenStore struct {
 	buffer                            []byte
 }
 
-// addRun creates a run with a copy of tokens.
 func (s *tokenStore) addRun(seq int64, startDepth int, tokens []uint32) *tokenRun {
 	r := &tokenRun{seq: seq, startDepth: startDepth, numTokens: len(tokens), spillOffset: -1}
 	s.admit(r, slices.Clone(tokens))

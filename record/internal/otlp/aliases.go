@@ -88,7 +88,6 @@ func (s *Span) onlyFillsTemplate() bool {
 	return hasTemplate
 }
 
-// setDefault sets an attribute that the span lacks.
 func (s *Span) setDefault(name, value string) {
 	if _, exists := s.attributes.Get(name); !exists && value != "" {
 		s.attributes.PutStr(name, value)

@@ -54,8 +54,8 @@ func (e *spanEvent) messages() (messages []jsonObject, isResponse bool) {
 			return nil, true // a trace keeps only the first choice
 		}
 
-		// The message may be an object, JSON in a string, or plain text. Its content and tool calls may also be in the
-		// body itself.
+		// The message may be an object, JSON in a string, or plain text.
+		// Its content and tool calls may also be in the body itself.
 		message := jsonObject{}
 		switch m := body["message"].(type) {
 		case map[string]any:
@@ -84,7 +84,6 @@ func (e *spanEvent) messages() (messages []jsonObject, isResponse bool) {
 	return nil, false
 }
 
-// finishReason returns an event's finish reason, or "".
 func (e *spanEvent) finishReason() string {
 	if e.name != "gen_ai.choice" {
 		return ""

@@ -87,7 +87,6 @@ func sortedGenAISpans(allSpans []Span) (spans []*Span, numUnrelated int) {
 	return spans, numUnrelated
 }
 
-// journalBuilder holds the state of Journal.
 type journalBuilder struct {
 	spanForest
 	journal            *journal.Journal

@@ -162,8 +162,8 @@ func toChatMessages(text string) (list []jsonObject) {
 	return list
 }
 
-// chatContent converts parts to chat content: a string, or a list if there are images or other non-text
-// parts.
+// chatContent converts parts to chat content: a string,
+// or a list if there are images or other non-text parts.
 func chatContent(parts gjson.Result) any {
 	text, others := "", []any{}
 	for _, p := range parts.Array() {

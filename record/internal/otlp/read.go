@@ -131,7 +131,6 @@ func malformedValueError(key string, err error) error {
 	return notOTLPError("the value is not OTLP of the form {%q:[…]} (%s)", key, detail).Wrap(err)
 }
 
-// notOTLPError is the error for telemetry in another format.
 func notOTLPError(format string, args ...any) *usererr.Error {
 	return usererr.New(format, args...).
 		Remedy("Use the output of an OTLP file exporter, such as the OpenTelemetry Collector's.")

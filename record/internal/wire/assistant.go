@@ -26,7 +26,6 @@ type assistantTurn struct {
 	storedSignature    uint64
 }
 
-// addToRest adds a value to restDigest, if it is present.
 func (t *assistantTurn) addToRest(v gjson.Result) {
 	if isPresent(v) {
 		t.restDigest = chainDigest(t.restDigest, inputDigest(Assistant, v, 0), 0)
@@ -58,7 +57,6 @@ func (r *Reply) assistantTurn() assistantTurn {
 	return turn
 }
 
-// toMessage returns the turn as a Message whose JSON is raw.
 func (t assistantTurn) toMessage(raw string, salt uint64) Message {
 	m := Message{
 		Role:       Assistant,

@@ -74,5 +74,4 @@ func asChat(
 	return messages, converted, true
 }
 
-// isPresent reports whether a field exists and is not null.
 func isPresent(v gjson.Result) bool { return v.Exists() && v.Type != gjson.Null }

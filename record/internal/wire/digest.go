@@ -7,7 +7,6 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// chainDigest extends a conversation's digest by one message.
 func chainDigest(chain, message, salt uint64) uint64 {
 	var b [16]byte
 	binary.LittleEndian.PutUint64(b[:8], chain)

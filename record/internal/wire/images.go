@@ -51,7 +51,6 @@ func imageDigest(image gjson.Result, salt uint64) uint64 {
 	return h.Sum64()
 }
 
-// addImages notes the images of a message that is added to the request.
 func (r *Request) addImages(m *Message) {
 	for _, image := range imagesIn(m.Raw) {
 		r.Images = append(r.Images, imageDigest(image, r.salt))

@@ -78,8 +78,8 @@ type turnBuilder struct {
 	hasModelOutput bool     // it has more than housekeeping
 }
 
-// parseInputItems adds the items of a request's input as messages. Consecutive items of the model become one assistant
-// message.
+// parseInputItems adds the items of a request's input as messages.
+// Consecutive items of the model become one assistant message.
 func (r *Request) parseInputItems(input gjson.Result) {
 	var turn turnBuilder
 	input.ForEach(func(_, item gjson.Result) bool {

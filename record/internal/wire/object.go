@@ -39,7 +39,6 @@ func (o jsonObject) parse(text []byte) (members jsonObject, ok bool) {
 	return o.read(gjson.ParseBytes(text)), true
 }
 
-// get returns the named member, or an empty result.
 func (o jsonObject) get(name string) gjson.Result {
 	for i := range o {
 		if o[i].name == name {

@@ -12,8 +12,8 @@ import (
 // the response, so a server may use an id again. The zero value is empty.
 type StoredItems struct {
 	contentByID map[uint64]uint64
-	// A response's content digest is the sum of its items' content digests, whether the items come in full or as
-	// references.
+	// A response's content digest is the sum of its items' content digests,
+	// whether the items come in full or as references.
 	responseByContent map[uint64]storedResponse
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// responsesParser parses OpenAI's responses API.
 var responsesParser = apiParser{
 	pathSuffix: "/responses",
 	parseRequest: func(body jsonObject, r *Request) {

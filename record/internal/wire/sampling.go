@@ -62,7 +62,6 @@ func setOf(names ...string) map[string]bool {
 	return set
 }
 
-// samplingParams returns a request's sampling parameters as a JSON object.
 func samplingParams(body jsonObject) json.RawMessage {
 	var b bytes.Buffer
 	if inner := body.get("sampling_params"); inner.IsObject() { // vLLM's generate API
@@ -153,7 +152,6 @@ func SchemaOrder(tools []byte) string {
 	return keys.String()
 }
 
-// copyWithoutSecrets writes v to b without its secretFields.
 func copyWithoutSecrets(b *bytes.Buffer, v gjson.Result) {
 	first := true
 	writeComma := func() {

@@ -133,10 +133,8 @@ func withMember(m json.RawMessage, name string, v gjson.Result) json.RawMessage 
 	return slices.Concat([]byte(`{"`+name+`":`+v.Raw+","), bytes.TrimLeft(m, " \t\r\n{"))
 }
 
-// rawJSON returns a copy of v's JSON.
 func rawJSON(v gjson.Result) json.RawMessage { return json.RawMessage(v.Raw) }
 
-// marshal returns v as JSON, or nil.
 func marshal(v any) []byte {
 	text, _ := json.Marshal(v) // nil if a raw member is invalid JSON
 	return text

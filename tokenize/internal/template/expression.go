@@ -85,7 +85,6 @@ func (r *rewriter) list(end string, item func() string) string {
 	return strings.Join(items, ",")
 }
 
-// budgetCall returns code that calls a budget function.
 func budgetCall(function string, arguments ...string) string {
 	return "reprise_" + function + "(" + strings.Join(arguments, ",") + ")"
 }

@@ -139,7 +139,6 @@ func shallowSize(v jinja.Value) int {
 	return len(stringOf(v))
 }
 
-// stringOf returns v if it is a string, otherwise "".
 func stringOf(v jinja.Value) string {
 	if !v.IsString() {
 		return ""

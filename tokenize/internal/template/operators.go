@@ -152,8 +152,8 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 		step = min(max(requestedStep, -n-1), n+1)
 	}
 
-	// ends starts as the default start and stop. Explicit bounds are clamped to that range, and negative ones count
-	// from the end.
+	// ends starts as the default start and stop. Explicit bounds are clamped to that range,
+	// and negative ones count from the end.
 	ends := [2]int{0, n}
 	if step < 0 {
 		ends = [2]int{n - 1, -1}
@@ -173,7 +173,6 @@ func sliceOf[T any](items []T, bounds []jinja.Value) (part []T) {
 	return part
 }
 
-// pythonRange implements Python's range.
 func pythonRange(args []jinja.Value, _ kwargs) (jinja.Value, error) {
 	if len(args) == 1 {
 		args = []jinja.Value{jinja.NewInt(0), args[0]}

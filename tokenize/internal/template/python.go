@@ -112,8 +112,8 @@ func pythonFloat(f float64) string {
 	return text
 }
 
-// escapeString backslash-escapes specialChars and the common control characters, and passes each remaining character to
-// formatOther.
+// escapeString backslash-escapes specialChars and the common control characters,
+// and passes each remaining character to formatOther.
 func escapeString(text string, specialChars string, formatOther func(r rune) string) string {
 	var b strings.Builder
 	for _, r := range text {

@@ -52,7 +52,6 @@ func appendList[T Number](dst []byte, ns []T) []byte {
 	return append(dst, ']')
 }
 
-// appendRaw appends a JSON value, compacted to one line.
 func appendRaw(dst []byte, raw json.RawMessage) ([]byte, error) {
 	buf := bytes.NewBuffer(dst)
 	if err := json.Compact(buf, raw); err != nil {

@@ -135,7 +135,6 @@ func (s *Scanner) nextItem(closer byte, want string) bool {
 	return true
 }
 
-// consumeByte skips whitespace and consumes c if it is next.
 func (s *Scanner) consumeByte(c byte) bool {
 	s.skipSpace()
 	if s.fault == nil && s.pos < len(s.line) && s.line[s.pos] == c {
@@ -156,8 +155,8 @@ func (s *Scanner) skipSpace() {
 	}
 }
 
-// recordFault keeps the first fault and stops the scan. name is a field of the innermost open object, or "" for the
-// current field.
+// recordFault keeps the first fault and stops the scan.
+// name is a field of the innermost open object, or "" for the current field.
 func (s *Scanner) recordFault(name string, f Fault) {
 	if s.fault == nil {
 		f.Field = s.fieldPath(name)

@@ -266,7 +266,6 @@ func unescape(dst, text []byte) ([]byte, bool) {
 	return dst, true
 }
 
-// consumeLiteral skips whitespace and consumes literal if it is next.
 func (s *Scanner) consumeLiteral(literal string) bool {
 	s.skipSpace()
 	if s.fault != nil || !bytes.HasPrefix(s.line[s.pos:], []byte(literal)) {

@@ -129,7 +129,6 @@ func (l *Lines) findLineEnd() int {
 	return from + n
 }
 
-// fill reads more data into the buffer.
 func (l *Lines) fill() error {
 	// Move the unconsumed data to the front, and double the buffer if that frees no room.
 	if l.readPos > 0 {

@@ -63,8 +63,8 @@ func (p *Pass) Scope(session string) uint64 {
 	return 0
 }
 
-// Blocks returns the part of a prompt that ids cover, nil without ids. [PadPrompt] adds the rest once the call has an
-// ID.
+// Blocks returns the part of a prompt that ids cover, nil without ids.
+// [PadPrompt] adds the rest once the call has an ID.
 func (p *Pass) Blocks(ids []uint64, tokens int32, scope uint64) *token.Seq {
 	if len(ids) == 0 {
 		return nil

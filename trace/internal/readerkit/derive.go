@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
-// shiftToOrigin returns t with its times relative to originMs.
 func shiftToOrigin(t trace.Trace, originMs float64) trace.Trace {
 	if originMs == 0 {
 		return t

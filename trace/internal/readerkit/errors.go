@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// RejectBlockOptions returns a setting error for each block id option that is set. reason says why these options do not
-// apply.
+// RejectBlockOptions returns a setting error for each block id option that is set.
+// reason says why these options do not apply.
 func RejectBlockOptions(blockSize int, ids, cover, reason string) error {
 	var problems setting.Problems
 	rejectIf := func(isSet bool, field string, value any) {

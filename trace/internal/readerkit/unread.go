@@ -188,8 +188,8 @@ const (
 	maxUnreadDepth  = 4
 )
 
-// InSample reports whether row n, counted from 0, is searched for unread fields. Searching every row would cost too
-// much.
+// InSample reports whether row n, counted from 0, is searched for unread fields.
+// Searching every row would cost too much.
 func InSample(n int) bool { return n < 256 || n%61 == 0 }
 
 // See notes a skipped field. value is JSON, or the text of a table's cell.

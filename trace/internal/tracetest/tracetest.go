@@ -162,7 +162,6 @@ func writeDetails(b *strings.Builder, d *trace.Details) {
 	}
 }
 
-// formatSeq formats the pieces of a sequence in order.
 func formatSeq(s *token.Seq) string {
 	var pieces []string
 	for end := s.Len(); s != nil && end > 0; {

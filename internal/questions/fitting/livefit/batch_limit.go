@@ -83,8 +83,8 @@ func (p *Probe) findBatchLimit(
 			return burstResult{}, err
 		}
 
-		// This burst's peak is not the limit if an earlier burst exceeded it, or if other traffic may have caused the
-		// queue.
+		// This burst's peak is not the limit if an earlier burst exceeded it,
+		// or if other traffic may have caused the queue.
 		result.IsLimit = isLimit && running >= result.Running && saved.Disturbed == ""
 		result.Running = max(result.Running, running)
 
@@ -98,7 +98,6 @@ func (p *Probe) findBatchLimit(
 	return result, nil
 }
 
-// watchActivity reads the server's activity until stop is called.
 func (c *statusClient) watchActivity(ctx context.Context) (stop func() []serverinfo.Activity) {
 	ctx, cancel := context.WithCancel(ctx)
 	var readings []serverinfo.Activity
@@ -155,8 +154,8 @@ func (p *Probe) BatchLimit() string {
 }
 
 // maxConcurrentStreams returns how many requests of a run were surely decoded at once, or 0 if it cannot be read. A
-// tenth of each stream is left out at both ends, since the network may delay one request's end past the next one's
-// start.
+// tenth of each stream is left out at both ends, since the network may delay one request's end
+// past the next one's start.
 func maxConcurrentStreams(dir string) (maxOpen int) {
 	const firstColumn, lastColumn = "first_token_ms", "last_token_ms"
 	r, err := runs.Open(dir, runs.Columns{Numbers: []string{firstColumn, lastColumn}})

@@ -29,7 +29,6 @@ type runIndex struct {
 	Runs      []savedRun  `json:"runs"`
 }
 
-// savedRun is a finished run.
 type savedRun struct {
 	Load
 	AsText bool `json:"as_text,omitempty"` // the prompts were text, because the server did not accept token ids

@@ -25,8 +25,8 @@ type Load struct {
 // heavyLoad names the load whose number of clients the user may choose, and heldOutLoad the load that is not fitted.
 const heavyLoad, heldOutLoad = "heavy", "check"
 
-// usualLoads are chosen to separate the terms of a correction: the lightest pass, a large batch, long prompts and long
-// contexts.
+// usualLoads are chosen to separate the terms of a correction: the lightest pass, a large batch,
+// long prompts and long contexts.
 var usualLoads = []Load{
 	{Name: "lone", Input: 500, Output: 100, Clients: 1},
 	{Name: heavyLoad, Input: 1000, Output: 200, Clients: 64},
@@ -87,8 +87,8 @@ func numDecodeRanks(plan *run.Plan) int {
 	return pool.Instances * pool.Engine.DPSize
 }
 
-// maxRequestTokens returns the most tokens that a request may have. context is the server's context length, or 0 if
-// unknown.
+// maxRequestTokens returns the most tokens that a request may have.
+// context is the server's context length, or 0 if unknown.
 func maxRequestTokens(plan *run.Plan, context int) int {
 	usableTokens := int(maxCacheFraction * float64(cacheTokens(plan)))
 	return min(usableTokens, cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, usableTokens))

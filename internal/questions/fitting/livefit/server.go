@@ -40,7 +40,6 @@ func (s *Server) Unsimulated() string {
 	return "The server is llama.cpp, which is not simulated, so a fit describes another engine: measure its capacity with reprise sweep --target."
 }
 
-// batchLimitArg is vLLM's name for its batch limit.
 const batchLimitArg = "max_num_seqs"
 
 // withArgument returns a copy of the server that also reports one of vLLM's arguments.

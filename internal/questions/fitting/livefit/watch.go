@@ -43,8 +43,8 @@ func (c *statusClient) pollUntil(ctx context.Context, wanted func(serverinfo.Act
 }
 
 // waitOutStaleGauge keeps polling, for up to 35 s, while the server claims to be busy but its token counters hardly
-// move. Before its pull requests 26495 and 31517, an idle SGLang kept reporting its last number of running requests for
-// 30 s.
+// move. Before its pull requests 26495 and 31517,
+// an idle SGLang kept reporting its last number of running requests for 30 s.
 func (c *statusClient) waitOutStaleGauge(ctx context.Context, first serverinfo.Activity) serverinfo.Activity {
 	const maxSeconds = 35
 	a := first
@@ -119,8 +119,8 @@ func (p *Probe) checkInstances(activity serverinfo.Activity, opts Options) error
 	return nil
 }
 
-// tokenTolerance returns by how many tokens a server's counter may differ from a load's tokens, for example because of
-// health checks.
+// tokenTolerance returns by how many tokens a server's counter may differ from a load's tokens,
+// for example because of health checks.
 func tokenTolerance(tokens int64) int64 { return 32 + tokens/100 }
 
 // otherTraffic compares the server's counters since an earlier reading with the tokens of a load. It returns a clause

@@ -11,8 +11,8 @@ import (
 )
 
 // sizeAlternatives sizes a fleet for each group that listGroups returns. Without a proof, such a fleet may be cheaper
-// than the best one. That fleet then takes the lead, and the step starts again. The result is the best fleet that
-// holds, or nil.
+// than the best one. That fleet then takes the lead, and the step starts again.
+// The result is the best fleet that holds, or nil.
 func (sel *Selection) sizeAlternatives(
 	ctx context.Context, listGroups func(*alternativeSearch) []rivalGroup,
 ) (*Outcome, error) {

@@ -15,8 +15,8 @@ import (
 
 // confirmationStages plans the confirmation from the traffic of the winner's run. A fleet that is overloaded by 2 %
 // passes on a short trace, because the trace ends before the queue has grown. So the fleet must also pass on 3 copies,
-// on 9, and on as many as [sweep.RepetitionOf] asks for. There are no stages on an excerpt, or if the traffic cannot be
-// repeated.
+// on 9, and on as many as [sweep.RepetitionOf] asks for.
+// There are no stages on an excerpt, or if the traffic cannot be repeated.
 func (s *Search) confirmationStages(winner *Outcome) (stages []*Search) {
 	full, ok := sweep.RepetitionOf(winner.Point.Plan, winner.Trial)
 	if !ok || winner.onExcerpt {
@@ -61,8 +61,8 @@ func (s *Search) prefetchConfirmation(o *Outcome) {
 	})
 }
 
-// needsNoCopies reports whether a fleet may skip the confirmation stages. No fleet may once the leader has failed one
-// of them.
+// needsNoCopies reports whether a fleet may skip the confirmation stages.
+// No fleet may once the leader has failed one of them.
 func (sel *Selection) needsNoCopies(o *Outcome) bool {
 	return sel.stages[0].traffic.Copies.Exempts(o.Trial) &&
 		!sel.isRefuted(sel.baseSearch.Leader())
@@ -219,7 +219,6 @@ func (sel *Selection) AtLeast(ctx context.Context, o, floor *Outcome) (*Outcome,
 	return sel.Uses().Checks.Try(ctx, o.Shape.WithCounts(floor.Counts...))
 }
 
-// recordRefutation records in answer the first stage on which the winner fails.
 func (sel *Selection) recordRefutation(ctx context.Context, winner *Outcome, answer *study.Recommendation) error {
 	for _, stage := range sel.stages {
 		o, err := stage.RunWhole(ctx, winner.Candidate)

@@ -64,8 +64,8 @@ func (sel *Selection) exploreExcerpt(ctx context.Context, proposer *Selection, g
 	return nil
 }
 
-// proposeFleet returns the best fleet on an excerpt, or else the closest, or nil. fullSearch searches all of the
-// traffic.
+// proposeFleet returns the best fleet on an excerpt, or else the closest, or nil.
+// fullSearch searches all of the traffic.
 func (sel *Selection) proposeFleet(ctx context.Context, gpus int, fullSearch *Search) (best *Outcome, err error) {
 	sel.searchedGPUsByCell, err = sel.baseSearch.Explore(ctx, gpus)
 	if err == nil {
@@ -111,8 +111,8 @@ func (sel *Selection) agreesWithExcerpt(ctx context.Context, excerpt *Search, pr
 }
 
 // excerptTolerance returns by how much the attainment on an excerpt may differ: half of the misses that the target
-// allows. A batch job gets a fixed tolerance, because it allows no misses, and its excerpt ends later relative to the
-// deadline.
+// allows. A batch job gets a fixed tolerance, because it allows no misses,
+// and its excerpt ends later relative to the deadline.
 func (sel *Selection) excerptTolerance(o *Outcome) float64 {
 	const batchJobTolerance = 0.05
 	if o.Load.IsJob() {

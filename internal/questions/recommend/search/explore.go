@@ -25,7 +25,6 @@ func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, err
 // splitLimit narrows a limit for the pairs that compete with a single pool, which may be nil.
 type splitLimit func(limit Limit, single *Outcome, pairs []*space.Shape) Limit
 
-// exploreWithLimit is [Search.Explore] with any limit on the splits.
 func (s *Search) exploreWithLimit(
 	ctx context.Context, gpus int, limitSplits splitLimit, prefetch prefetchFunc,
 ) (map[space.Cell]int, error) {
@@ -83,8 +82,8 @@ func (s *Search) exploreGPU(
 	return splits, err
 }
 
-// forSplits is the [splitLimit] that allows [splitAllowance] times the cost of the single pool, and at least the
-// smallest pair.
+// forSplits is the [splitLimit] that allows [splitAllowance] times the cost of the single pool,
+// and at least the smallest pair.
 func (l Limit) forSplits(single *Outcome, pairs []*space.Shape) Limit {
 	const rounding = 1e-9
 	if single == nil || pairs == nil {
@@ -167,8 +166,8 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 }
 
 // proofLimit returns the limit for the candidates of a shape that the proof tries. They must cost less than best, which
-// may be nil. An equal cost is allowed for a single pool, and if the axes come from the user or from a deployment's
-// files.
+// may be nil. An equal cost is allowed for a single pool,
+// and if the axes come from the user or from a deployment's files.
 func (s *Search) proofLimit(best *Outcome, shape *space.Shape) Limit {
 	if best != nil && (shape.Kind == space.OnePool || !s.scope.SearchesDefaults()) {
 		return Limit{s.scope.MaxGPUs, best.Cost()}

@@ -42,8 +42,8 @@ func describeFeatures(plan *run.Plan, settings study.Object) (list []string) {
 	return list
 }
 
-// describeAcceptance formats the acceptance rate of the draft tokens, or returns "" unless all positions have the same
-// rate.
+// describeAcceptance formats the acceptance rate of the draft tokens,
+// or returns "" unless all positions have the same rate.
 func describeAcceptance(s *engine.Speculative) string {
 	if rates := slices.Compact(slices.Clone(s.Acceptance.Rates)); len(rates) == 1 {
 		return fmt.Sprintf(" accepted at %.3g", rates[0])

@@ -26,8 +26,8 @@ func (sel *Selection) addFinalist(o *Outcome, numStagesPassed int) {
 	}
 }
 
-// minCost returns a lower bound on what a finalist will cost. An undersized one needs at least one more
-// instance.
+// minCost returns a lower bound on what a finalist will cost.
+// An undersized one needs at least one more instance.
 func (f *finalist) minCost() float64 {
 	if !f.isUndersized {
 		return f.Cost()

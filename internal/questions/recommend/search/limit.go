@@ -27,7 +27,6 @@ func (l Limit) Below(o *Outcome) Limit {
 	return l
 }
 
-// minus returns what a candidate leaves of the limit.
 func (l Limit) minus(c space.Candidate) Limit {
 	const rounding = 1e-10 // smaller than the precision to which costs are rounded
 	gpus, cost := c.Size()

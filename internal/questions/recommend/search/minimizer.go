@@ -22,8 +22,8 @@ const (
 type costMinimizer struct {
 	search *Search
 	best   *Outcome
-	// hasUsualRouter reports that the shapes include some with the usual router, so redundant candidates can be
-	// skipped.
+	// hasUsualRouter reports that the shapes include some with the usual router,
+	// so redundant candidates can be skipped.
 	hasUsualRouter  bool
 	lastMissByShape map[*space.Shape]*Outcome
 }
@@ -82,8 +82,8 @@ func (m *costMinimizer) maxFailedInstances(shape *space.Shape) int {
 	return 0
 }
 
-// shapesForTurn returns up to [shapesPerSize] shapes, evenly spread over the list. Successive turns rotate through the
-// rest.
+// shapesForTurn returns up to [shapesPerSize] shapes, evenly spread over the list.
+// Successive turns rotate through the rest.
 func shapesForTurn(initial []*space.Shape, turn int) (subset []*space.Shape) {
 	stride := (len(initial) + shapesPerSize - 1) / shapesPerSize
 	for i, shape := range initial {

@@ -10,8 +10,8 @@ import (
 // cheapestHolding is [Selection.confirmCheapest] with a second search. If the copies need a more expensive fleet than
 // the given traffic did, it searches on the copies below the new cost. This covers the splits, which were tried only
 // below the first winner's cost. If the cost rose by over 10 %, the shapes were compared at the wrong size, so each
-// cell with a cheaper passing fleet is also searched once more. After a smaller rise, searching those cells could save
-// 10 % at most.
+// cell with a cheaper passing fleet is also searched once more.
+// After a smaller rise, searching those cells could save 10 % at most.
 func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	const muchDearerFactor = 1.1
 	best, err := sel.confirmCheapest(ctx)

@@ -140,6 +140,6 @@ func (s *Search) closestFleet(ctx context.Context) (*Outcome, error) {
 	return s.newSizer(UpTo(s.scope.MaxGPUs)).shrinkFleet(ctx, o)
 }
 
-// CheapestMeasured returns the cheapest fleet found that can win and for which [space.Shape.IsMeasured] is true, or
-// nil.
+// CheapestMeasured returns the cheapest fleet found that can win and for which
+// [space.Shape.IsMeasured] is true, or nil.
 func (sel *Selection) CheapestMeasured() *Outcome { return sel.cheapestWith(isMeasured) }

@@ -26,8 +26,8 @@ func (s *Search) runScaled(ctx context.Context, axis string, b *config.Base, fac
 		return s.runScaledRate(ctx, b, factor)
 	}
 
-	// Clients come in whole numbers. Rounding up lets all headroom steps above one client share the run with two
-	// clients.
+	// Clients come in whole numbers. Rounding up lets all headroom steps above one client
+	// share the run with two clients.
 	if s.scope.HasOneClient() {
 		factor = math.Ceil(factor)
 	}

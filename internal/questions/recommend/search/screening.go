@@ -114,8 +114,8 @@ func nearestFirst(a, b *Outcome) int {
 	)
 }
 
-// trialProgress returns how many calls a trial got through, scaled up to the full fleet for a screening run. o may be
-// nil.
+// trialProgress returns how many calls a trial got through, scaled up to the full fleet for a screening run.
+// o may be nil.
 func trialProgress(o *Outcome) float64 {
 	if o == nil {
 		return 0

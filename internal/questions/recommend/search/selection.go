@@ -154,8 +154,8 @@ func (sel *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome
 	return sel.confirmCheapest(ctx)
 }
 
-// Announce registers a callback for each sized fleet that is cheaper than the earlier ones. The fleet is not confirmed
-// yet.
+// Announce registers a callback for each sized fleet that is cheaper than the earlier ones.
+// The fleet is not confirmed yet.
 func (sel *Selection) Announce(notify func(*study.Fleet)) {
 	var mu sync.Mutex
 	var best *Outcome

@@ -161,8 +161,8 @@ func (s *shapeSizer) shrinkFleet(ctx context.Context, o *Outcome) (_ *Outcome, e
 
 // shrinkPool removes instances from one pool while the candidate passes. It tries the guessed count first. At or below
 // that count, it removes 1, 2, 4, … times [shapeSizer.minStep]. Otherwise it removes 1, 2, 4, … eighths of the pool
-// until a size fails. These steps never go below the middle between the sizes that pass and fail, so the search ends as
-// a bisection.
+// until a size fails. These steps never go below the middle between the sizes that pass and fail,
+// so the search ends as a bisection.
 func (s *shapeSizer) shrinkPool(ctx context.Context, o *Outcome, pool int) (*Outcome, error) {
 	const stepDivisor = 8
 	guess := 0

@@ -107,8 +107,8 @@ type fleetGrid struct {
 	prefillAxes, decodeAxes sweep.Grid
 }
 
-// addAxes adds axes to the grid. If b is a pair, an axis that sets only keys of one pool goes to that pool. Other axes
-// are common.
+// addAxes adds axes to the grid. If b is a pair, an axis that sets only keys of one pool goes to that pool.
+// Other axes are common.
 func (f *fleetGrid) addAxes(b *config.Base, axes ...keys.Axis) {
 	for _, axis := range axes {
 		switch {

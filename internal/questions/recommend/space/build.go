@@ -229,8 +229,8 @@ func (b *spaceBuilder) addUnpaired(shared *commonPoint, router gridPoint, start 
 		slices.Concat(router.assignments, repairAssignments(allPools, start.repairs)))
 }
 
-// isInitialRouter reports whether shapes with this router can be initial. If the router is varied, only the likeliest
-// one qualifies.
+// isInitialRouter reports whether shapes with this router can be initial.
+// If the router is varied, only the likeliest one qualifies.
 func (b *spaceBuilder) isInitialRouter(router gridPoint) bool {
 	return router.assignments == nil ||
 		b.heldValues != nil ||
@@ -276,8 +276,8 @@ func (b *spaceBuilder) addPairs(shared *commonPoint, routers, prefills, decodes 
 	}
 }
 
-// buildParts returns the parts for one pool of a pair with which its servers start, and records the others as
-// excluded.
+// buildParts returns the parts for one pool of a pair with which its servers start,
+// and records the others as excluded.
 func (b *spaceBuilder) buildParts(shared *commonPoint, section string, points []gridPoint) (parts []*Part) {
 	for _, point := range points {
 		base, _ := shared.baseConfig.With(point.assignments...) // the axes have been checked

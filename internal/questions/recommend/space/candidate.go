@@ -70,8 +70,8 @@ func (c Candidate) WithOneMore() Candidate {
 }
 
 // IsRedundant reports whether a candidate need not run, because the same fleet with the usual router gives the same
-// run. The router makes no difference if each pool has a single rank, or if a single client always finds all ranks
-// idle.
+// run. The router makes no difference if each pool has a single rank,
+// or if a single client always finds all ranks idle.
 func (c Candidate) IsRedundant() bool {
 	for pool, p := range c.pools {
 		if c.Counts[pool]*p.Engine.DPSize > 1 && !c.hasOneClient {

@@ -82,8 +82,8 @@ func (s *Scope) todaysRouter() string {
 	return s.Fixed.Written().Cluster.Router.Mode
 }
 
-// withTodaysValue puts today's value first on an axis. That value sets nothing, and replaces the one with the same
-// label.
+// withTodaysValue puts today's value first on an axis.
+// That value sets nothing, and replaces the one with the same label.
 func withTodaysValue(axis keys.Axis, label string) keys.Axis {
 	others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Label == label })
 	axis.Values = append([]keys.Value{{Label: label}}, others...)

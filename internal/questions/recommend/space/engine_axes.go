@@ -43,7 +43,6 @@ var engineAxes = []engineAxis{
 	},
 }
 
-// engineAxesOrigin is the origin of the axes that [engineGrid] returns.
 const engineAxesOrigin = "the engine's default axes"
 
 func (a engineAxis) keyIn(b *config.Base) string {

@@ -77,8 +77,8 @@ func (s *Scope) checkShape(shape *Shape) error {
 }
 
 // emptySpaceError returns the mistake in a question that has left no shape. It returns nil if the GPUs are merely too
-// small, since "no fleet fits" is then a true answer. checkErrs holds the errors of the shapes whose servers would
-// start.
+// small, since "no fleet fits" is then a true answer.
+// checkErrs holds the errors of the shapes whose servers would start.
 func (sp *Space) emptySpaceError(checkErrs []error) error {
 	var errs []error
 	for _, e := range sp.excludedShapes {

@@ -45,8 +45,8 @@ func (s *Scope) HeldValues(best, single *Shape) Labels {
 	return heldValues
 }
 
-// HasHeldValues reports whether a shape has the held router and engine settings. It ignores exceptAxis, which may be
-// "".
+// HasHeldValues reports whether a shape has the held router and engine settings.
+// It ignores exceptAxis, which may be "".
 func (s *Scope) HasHeldValues(shape *Shape, heldValues Labels, exceptAxis string) bool {
 	hasRouter := exceptAxis == tunable.Router || shape.labels[tunable.Router] == heldValues[tunable.Router]
 	return hasRouter && s.hasHeldEngine(shape, heldValues, exceptAxis)

@@ -57,7 +57,6 @@ func (l parallelLayout) label(axis string) string {
 	return label
 }
 
-// assignments returns the layout's keys for the pool of a section.
 func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
 	names := []string{
 		tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey,
@@ -83,7 +82,6 @@ func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
 	return list
 }
 
-// layoutSearch finds the layouts of one pool.
 type layoutSearch struct {
 	scope         *Scope
 	poolConfig    *config.Base // its common keys describe the pool
@@ -147,8 +145,8 @@ func (s *layoutSearch) startUpOf(l parallelLayout) *startUpResult {
 }
 
 // withinNode returns TP1, TP2, TP4 and TP8, or only the TP size that the user has fixed. With variesExperts, each size
-// also comes with expert parallelism, and, unless TP or DP is fixed, with expert parallelism and data-parallel
-// attention.
+// also comes with expert parallelism, and, unless TP or DP is fixed,
+// with expert parallelism and data-parallel attention.
 func (s *layoutSearch) withinNode() (layouts []parallelLayout) {
 	e := &s.poolConfig.Written().Engine
 	sizes, dp := []int{1, 2, 4, 8}, 1
@@ -221,8 +219,8 @@ func (s *layoutSearch) acrossNodes(inNode []parallelLayout) (layouts []parallelL
 }
 
 // withContextParallelism adds layouts with decode context parallelism (DCP). Each layout whose GPUs would hold
-// duplicates of the KV cache is followed by a variant with the largest DCP size. In a prefill pool, DCP enlarges the
-// prefix cache.
+// duplicates of the KV cache is followed by a variant with the largest DCP size.
+// In a prefill pool, DCP enlarges the prefix cache.
 func (s *layoutSearch) withContextParallelism(plain []parallelLayout) (list []parallelLayout) {
 	if s.isFixed(deploy.DCPKey) {
 		return plain

@@ -40,8 +40,8 @@ type leverInput struct {
 const (
 	// hostRatio is the size of the host cache relative to the GPU cache: the default of SGLang's --hicache-ratio.
 	hostRatio = 2
-	// storeGiB is the host memory that each GPU adds to a store. Eight GPUs take a little over half of a usual node's 2
-	// TB.
+	// storeGiB is the host memory that each GPU adds to a store.
+	// Eight GPUs take a little over half of a usual node's 2 TB.
 	storeGiB = 140
 	// draftingSequences replaces SGLang's default limit of 48 running requests under speculative decoding.
 	draftingSequences = 256

@@ -42,6 +42,6 @@ func (sp *Space) trimForOneClient() {
 	})
 }
 
-// HasIdleInstances reports whether a pool has several instances, although one instance would serve the only client
-// equally well.
+// HasIdleInstances reports whether a pool has several instances,
+// although one instance would serve the only client equally well.
 func (c Candidate) HasIdleInstances() bool { return c.hasOneClient && slices.Max(c.Counts) > 1 }

@@ -161,8 +161,8 @@ func scopeOfSweep(trialBuilder *sweep.TrialBuilder, base *config.Base, g sweep.G
 	}
 	t := trialBuilder.Trace(b)
 
-	// Assumed traffic is sampled again: the spread of its lengths depends on the load, which the trial builder's sample
-	// lacked.
+	// Assumed traffic is sampled again: the spread of its lengths depends on the load,
+	// which the trial builder's sample lacked.
 	if t.Header().Format == frommeans.Format {
 		t, err = b.OpenTrace()
 	}

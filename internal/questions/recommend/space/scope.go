@@ -102,8 +102,8 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 
 	g = append(g, s.Axes...)
 	for _, axis := range s.Also {
-		// --also adds to the values of a default axis. The empty value sets nothing, so the default values are searched
-		// too.
+		// --also adds to the values of a default axis. The empty value sets nothing,
+		// so the default values are searched too.
 		if s.Axes == nil &&
 			slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) {
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})

@@ -195,7 +195,6 @@ func poolsOf(plan *run.Plan) (pools []*run.Pool) {
 	return pools
 }
 
-// gpuOf names the GPU types of pools.
 func gpuOf(pools []*run.Pool) string {
 	var names []string
 	for _, p := range pools {

@@ -67,8 +67,8 @@ func (sp *Space) Beside(other *Shape, axis, label string) []*Shape {
 	})
 }
 
-// Counterpart takes a shape of another space, and returns the shape of this space with the same cell and labels, or
-// nil.
+// Counterpart takes a shape of another space, and returns the shape of this space with the same
+// cell and labels, or nil.
 func (sp *Space) Counterpart(other *Shape) *Shape {
 	for _, shape := range slices.Concat(sp.shapes, sp.gapShapes()) {
 		if shape.Cell == other.Cell && maps.Equal(shape.labels, other.labels) {

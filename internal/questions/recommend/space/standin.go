@@ -25,8 +25,8 @@ const (
 )
 
 // Isolate returns an auxiliary shape for each distinct part that the pairs have in pool, which is [Prefill] or
-// [Decode]. Each shape runs beside a stand-in for the other pool. decodePool is the result of sizing the decode pool
-// alone, or nil.
+// [Decode]. Each shape runs beside a stand-in for the other pool.
+// decodePool is the result of sizing the decode pool alone, or nil.
 func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (isolated []*Shape) {
 	for _, group := range GroupBy(pairs, func(shape *Shape) *Part { return shape.parts[pool] }) {
 		part := group[0].parts[pool]

@@ -36,8 +36,8 @@ func (s *Scope) unsearchedGrid(b *config.Base) (grid fleetGrid) {
 }
 
 // openRouters returns the routers to combine with the user's own axes, or nil if the user has a router or has chosen
-// one. If prompts share prefixes there are several, because only trials show whether cache hits or an even load save
-// more GPUs.
+// one. If prompts share prefixes there are several,
+// because only trials show whether cache hits or an even load save more GPUs.
 func (s *Scope) openRouters(b *config.Base) []keys.Value {
 	if today := s.Base.Fleet(); b.Fixes(tunable.Router) || (today != nil && today.Router != nil) {
 		return nil

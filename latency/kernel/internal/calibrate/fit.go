@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/kernel"
 )
 
-// lawParam identifies a fitted parameter of a law.
 type lawParam int
 
 const (
@@ -33,7 +32,6 @@ func (p lawParam) applyStep(l *kernel.Law, step float64) {
 	*v = grown
 }
 
-// kernelSamples holds measurements of one kind of kernel on one GPU.
 type kernelSamples struct {
 	gpu  hardware.GPU
 	rows []benchmarkRow
@@ -49,8 +47,8 @@ const (
 	regularisation = 0.02 // regularises towards the initial values
 )
 
-// fitParams fits the free parameters by Gauss-Newton steps. It minimises a robust loss of ln(predicted / measured
-// time).
+// fitParams fits the free parameters by Gauss-Newton steps.
+// It minimises a robust loss of ln(predicted / measured time).
 func (k *kernelSamples) fitParams(l kernel.Law, free ...lawParam) kernel.Law {
 	totalSteps := make([]float64, len(free))
 	for range 40 {

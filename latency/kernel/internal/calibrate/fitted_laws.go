@@ -19,7 +19,6 @@ type lawKey struct {
 	gpu, format, family, engine string
 }
 
-// fittedLaw is a fitted law with the rows it was fitted to.
 type fittedLaw struct {
 	lawKey
 	kernel.Law

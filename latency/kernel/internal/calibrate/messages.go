@@ -14,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// collectiveTable is a table of measured collectives.
 type collectiveTable struct {
 	gpu, file, kernel string
 	classifyRow       func(r *table.Row) (work.Class, bool)
@@ -40,7 +39,6 @@ func selectGraphAllReduce(r *table.Row) (work.Class, bool) {
 	return work.AllReduce, strings.HasSuffix(r.Text("backend"), "graph")
 }
 
-// selectNCCLHalf selects the half-precision NCCL collectives.
 func selectNCCLHalf(r *table.Row) (work.Class, bool) {
 	class, known := map[string]work.Class{
 		"all_reduce":     work.AllReduce,
@@ -51,7 +49,6 @@ func selectNCCLHalf(r *table.Row) (work.Class, bool) {
 	return class, known && r.Text("nccl_dtype") == "half"
 }
 
-// collectiveKey identifies the law of one collective.
 type collectiveKey struct {
 	class work.Class
 	ranks int

@@ -159,8 +159,8 @@ var (
 	taskIDPattern       = regexp.MustCompile(`task-id(?:>|\\u003e)([\w.@:-]+)`)
 )
 
-// parseNotification adds the tasks that a notification names to endedTaskIDs. It returns false if text is not a
-// notification.
+// parseNotification adds the tasks that a notification names to endedTaskIDs.
+// It returns false if text is not a notification.
 func (h *rowHistory) parseNotification(text jsonrow.Value) bool {
 	const maxTagBytes = 64
 	if raw := text.Raw(); !text.IsText() || !notificationPattern.Match(raw[:min(len(raw), maxTagBytes)]) {

@@ -32,8 +32,8 @@ var codexUsageFields = []usageField{
 }
 
 // A fork writes its copied history in one burst. A gap of copyGapMs between rows ends the burst, since hardly any model
-// answers sooner. A sub-agent that does not declare itself a fork usually has no copied history, so it gets the shorter
-// spawnGapMs.
+// answers sooner. A sub-agent that does not declare itself a fork usually has no copied history,
+// so it gets the shorter spawnGapMs.
 const copyGapMs, spawnGapMs = 500, 100
 
 // OpenCodex validates Codex's rollouts and returns their trace.
@@ -323,8 +323,8 @@ func (p *codexParser) finish() {
 		}
 	}
 
-	// Drop the leading calls that a thread copied from its parent. Each spawn_agent of the other calls should have a
-	// child thread.
+	// Drop the leading calls that a thread copied from its parent.
+	// Each spawn_agent of the other calls should have a child thread.
 	var numOrphans, numMissing int
 	for _, a := range p.agents {
 		inCopiedPrefix := true

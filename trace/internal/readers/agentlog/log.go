@@ -125,7 +125,6 @@ func newLogReader(format string) *logReader {
 	}
 }
 
-// readTrace reads all rows and returns their trace.
 func (l *logReader) readTrace(inputs []*trace.Input, parser rowParser) (trace.Trace, error) {
 	l.parser = parser
 	rowTrace, err := trace.OpenRows(inputs, l)
@@ -293,7 +292,6 @@ func (l *logReader) endTool(id uint64, ms float64) *toolRun {
 	return t
 }
 
-// usageField is a field of a usage object and its meaning.
 type usageField struct {
 	name  string
 	field usage.Field

@@ -8,8 +8,8 @@ import (
 )
 
 // splitRuns turns a response with several runs of a model into a call for each. The receiver becomes the last, and the
-// others are returned. The log has only the times of the whole response, so each run gets time in proportion to its
-// output.
+// others are returned. The log has only the times of the whole response,
+// so each run gets time in proportion to its output.
 func (c *modelCall) splitRuns(runs []usage.Run) (earlier []*modelCall) {
 	var totalOutput, outputSoFar float64
 	for _, run := range runs {

@@ -124,8 +124,8 @@ func (w *dagWriter) buildTurn(n *trace.Node, turnByCall map[string]*dagTurn) (*d
 		turn.Tools = text.Tools
 	}
 
-	// After a placeholder for the previous response, only the new messages are written, because AIPerf supplies the
-	// history.
+	// After a placeholder for the previous response, only the new messages are written,
+	// because AIPerf supplies the history.
 	turn.Messages = slices.Concat(turn.system, turn.prompt)
 	if len(text.Messages) > 0 && gjson.GetBytes(text.Messages[0], "output_of").Exists() {
 		turn.Messages, turn.usesLiveResponse = text.Messages[1:], true
@@ -157,8 +157,8 @@ func (w *dagWriter) connectTurn(
 			w.connectTurn(t, from, ms, turn, turnByCall, seen)
 		case source.row == row:
 		case row.Turns == nil && row.parent == nil && turn.usesLiveResponse:
-			// The first turn of a session that continues another session's context is a fork. Any other first turn is a
-			// spawn.
+			// The first turn of a session that continues another session's context is a fork.
+			// Any other first turn is a spawn.
 			row.parent, source.Forks = source.row, append(source.Forks, dagFork{row.Session, true})
 		case row.Turns == nil && row.parent == nil:
 			row.parent = source.row

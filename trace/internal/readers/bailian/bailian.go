@@ -77,8 +77,8 @@ func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 		return err
 	}
 
-	// A request with a parent has no fixed start. It waits for the parent, and then for the gap between their recorded
-	// starts.
+	// A request with a parent has no fixed start. It waits for the parent,
+	// and then for the gap between their recorded starts.
 	for i := range rows {
 		if r := &rows[i]; r.Sources != nil {
 			parent := rows[index[r.Sources[0]]].Node.Details.Recorded

@@ -112,8 +112,8 @@ func build(p *readerkit.Pass, rows []turnRow, t *trace.Task) error {
 
 	agent, mode := taskgraph.Start(p, t, first.call.Session, first.startMs), ""
 	for i, r := range rows {
-		// The context mode decides how much of the context the turn keeps. A mode holds until a later row states
-		// another.
+		// The context mode decides how much of the context the turn keeps.
+		// A mode holds until a later row states another.
 		keep := agent.Context()
 		mode = cmp.Or(r.contextMode, mode)
 		switch {

@@ -146,8 +146,8 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 		row.thinkUs = formatMicros(turn.PauseMs)
 	}
 
-	// If the context accumulates, a row holds only the added tokens. A prompt that is shorter than the context causes a
-	// context reset.
+	// If the context accumulates, a row holds only the added tokens.
+	// A prompt that is shorter than the context causes a context reset.
 	keep := 0
 	if w.accumulatesContext && turn.Context() <= row.inputTokens {
 		keep = turn.Context()
