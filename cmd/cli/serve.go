@@ -326,20 +326,20 @@ func (f *serveFlags) serve(
 // stopContexts returns contexts that the first and the second stop signal cancel. The expiry of --for
 // cancels closing too, but an abort still takes two signals.
 func (f *serveFlags) stopContexts(parent context.Context) (closing, abort context.Context, stop func()) {
-	abort, cancelAbort := context.WithCancel(parent)
-	closing, cancelClosing := context.WithCancel(abort)
+	abort, beginAbort := context.WithCancel(parent)
+	closing, beginClosing := context.WithCancel(abort)
 
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	done := make(chan struct{})
-	go watchSignals(signals, done, cancelClosing, cancelAbort)
+	go watchSignals(signals, done, beginClosing, beginAbort)
 	if f.stopAfter > 0 {
-		time.AfterFunc(f.stopAfter, cancelClosing)
+		time.AfterFunc(f.stopAfter, beginClosing)
 	}
 
 	return closing, abort, func() {
 		signal.Stop(signals)
 		close(done)
-		cancelAbort()
+		beginAbort()
 	}
 }

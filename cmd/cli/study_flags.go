@@ -170,10 +170,11 @@ func (f *studyFlags) loadBase(cmd *cobra.Command, args []string, initial ...conf
 
 	sources.Short = append(initial, sources.Short...)
 	if len(f.prices) == 1 && !strings.Contains(f.prices[0], "=") {
-		sources.Short, f.prices = append(sources.Short, config.Short{
+		sources.Short = append(sources.Short, config.Short{
 			Flag: "--price",
 			Set:  "cluster.usd_per_gpu_hour=" + f.prices[0],
-		}), nil
+		})
+		f.prices = nil
 	}
 
 	base, err := config.LoadBase(sources)

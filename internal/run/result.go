@@ -66,9 +66,10 @@ func (s *service) buildResult(
 ) (*Result, error) {
 	plan, obs := s.plan, s.observer
 	facts.LatencyModel = describePools(plan, func(p *Pool) string { return p.Model.Name() })
-	facts.Engine, facts.Uses = describePools(plan, func(pool *Pool) string {
+	facts.Engine = describePools(plan, func(pool *Pool) string {
 		return pool.describeEngine(plan)
-	}), cluster.Uses(s.buckets)
+	})
+	facts.Uses = cluster.Uses(s.buckets)
 	s.fleet.addGPUTime(&facts, end.ClockMs)
 	summary, err := obs.tally.Summary(facts)
 	if err != nil {

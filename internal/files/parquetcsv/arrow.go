@@ -10,28 +10,30 @@ import (
 
 // flatTable is a table of a FlatBuffer. Its methods panic on damaged data.
 type flatTable struct {
-	data   []byte
-	offset int
+	data     []byte
+	position int
 }
 
-func (t flatTable) uint16(offset int) int {
-	return int(binary.LittleEndian.Uint16(t.data[offset:]))
+func (t flatTable) uint16(position int) int {
+	return int(binary.LittleEndian.Uint16(t.data[position:]))
 }
-func (t flatTable) int32(offset int) int {
-	return int(int32(binary.LittleEndian.Uint32(t.data[offset:])))
+func (t flatTable) int32(position int) int {
+	return int(int32(binary.LittleEndian.Uint32(t.data[position:])))
 }
 
 // field returns the position of the nth field, or 0 if it has its default.
 func (t flatTable) field(n int) int {
-	vtable := t.offset - t.int32(t.offset)
+	vtable := t.position - t.int32(t.position)
 	if slot := 4 + 2*n; slot < t.uint16(vtable) && t.uint16(vtable+slot) > 0 {
-		return t.offset + t.uint16(vtable+slot)
+		return t.position + t.uint16(vtable+slot)
 	}
 	return 0
 }
 
 // follow returns what the offset at a position points to.
-func (t flatTable) follow(offset int) flatTable { return flatTable{t.data, offset + t.int32(offset)} }
+func (t flatTable) follow(position int) flatTable {
+	return flatTable{t.data, position + t.int32(position)}
+}
 
 // The numbers of fields and types in Message.fbs and Schema.fbs of apache/arrow.
 const (
@@ -63,8 +65,8 @@ func durationUnits(f *parquet.File) (units map[string]string) {
 
 	// A vector or a string starts with its length in 4 bytes. The vector of fields then has a 4-byte offset for each.
 	units = map[string]string{}
-	for i := range fields.int32(fields.offset) {
-		field := fields.follow(fields.offset + 4 + 4*i)
+	for i := range fields.int32(fields.position) {
+		field := fields.follow(fields.position + 4 + 4*i)
 		if id := field.field(fieldTypeID); id == 0 || field.data[id] != durationID {
 			continue
 		}
@@ -72,10 +74,10 @@ func durationUnits(f *parquet.File) (units map[string]string) {
 		name := field.follow(field.field(fieldName))
 		duration := field.follow(field.field(fieldType))
 		unit := "ms"
-		if unitOffset := duration.field(durationUnit); unitOffset > 0 {
-			unit = []string{"s", "ms", "us", "ns"}[duration.uint16(unitOffset)]
+		if unitPosition := duration.field(durationUnit); unitPosition > 0 {
+			unit = []string{"s", "ms", "us", "ns"}[duration.uint16(unitPosition)]
 		}
-		units[string(name.data[name.offset+4:][:name.int32(name.offset)])] = unit
+		units[string(name.data[name.position+4:][:name.int32(name.position)])] = unit
 	}
 	return units
 }

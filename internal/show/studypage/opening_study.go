@@ -101,11 +101,12 @@ func todayTile(r *study.Recommendation) page.Tile {
 
 // recommendedAnswer is the verdict on the best fleet, with a paragraph on what it meets and one on slower servers.
 func recommendedAnswer(r *study.Recommendation) page.Answer {
-	answer, best := page.Answer{
+	answer := page.Answer{
 		Headline: "SLO met by the cheapest fleet found",
 		Style:    page.Good,
 		Range:    onSlowerServers(r),
-	}, r.Best
+	}
+	best := r.Best
 	var paragraph string
 	addSentence := func(begin, text string) {
 		if text != "" {

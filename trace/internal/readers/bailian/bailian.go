@@ -82,10 +82,11 @@ func build(_ *readerkit.Pass, rows []taskgraph.Row, t *trace.Task) error {
 	for i := range rows {
 		if r := &rows[i]; r.Sources != nil {
 			parent := rows[index[r.Sources[0]]].Node.Details.Recorded
-			r.Node.After[0], r.StartMs = trace.Edge{
+			r.Node.After[0] = trace.Edge{
 				DelayMs:  taskgraph.Gap(parent.StartMs, r.StartMs),
 				Inferred: true,
-			}, math.NaN()
+			}
+			r.StartMs = math.NaN()
 		}
 	}
 
