@@ -72,5 +72,6 @@ func (openAIFormat) errorBody(apiErr *apiError) any { return map[string]*apiErro
 func (f openAIFormat) streamError(apiErr *apiError) any {
 	return eventSeries{f.errorBody(apiErr), doneEvent{}}
 }
+
 func (openAIFormat) openStream(*call) any { return nil }
 func (openAIFormat) endStream() any       { return doneEvent{} }

@@ -71,6 +71,7 @@ func (tt *timetable) earliestStartMs(nowMs float64) float64 { return tt.nextStar
 func (tt *timetable) predictStartMs(t *trace.Task, _ int) float64 {
 	return tt.toRunMs(t.ReleaseMs)
 }
+
 func (tt *timetable) taskStarts()                        {}
 func (tt *timetable) taskEnds(float64)                   {}
 func (tt *timetable) arrivalMs(dueMs, _ float64) float64 { return dueMs }

@@ -62,6 +62,7 @@ func (v *localView) Remote() bool      { return v.bucket.settings.remoteOn() }
 func (v *localView) Prefix() []int32 {
 	return (&prefixLookup{bucket: v.bucket, request: v.request}).prefixByInstance()
 }
+
 func (v *localView) Predicted() int32 {
 	return (&prefixLookup{bucket: v.bucket, request: v.request}).predictedPrefix()
 }

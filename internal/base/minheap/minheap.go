@@ -38,9 +38,11 @@ func (h *heapAdapter[T]) Len() int { return len(*h) }
 func (h *heapAdapter[T]) Less(i, j int) bool {
 	return (*h)[i].Before((*h)[j])
 }
+
 func (h *heapAdapter[T]) Swap(i, j int) {
 	(*h)[i], (*h)[j] = (*h)[j], (*h)[i]
 }
+
 func (h *heapAdapter[T]) Push(item any) { *h = append(*h, item.(T)) }
 
 func (h *heapAdapter[T]) Pop() any {

@@ -17,6 +17,7 @@ type flatTable struct {
 func (t flatTable) uint16(position int) int {
 	return int(binary.LittleEndian.Uint16(t.data[position:]))
 }
+
 func (t flatTable) int32(position int) int {
 	return int(int32(binary.LittleEndian.Uint32(t.data[position:])))
 }

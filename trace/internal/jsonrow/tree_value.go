@@ -268,6 +268,7 @@ func (v Value) Tokens() int32 {
 func (v Value) Seconds() float64 {
 	return v.checkTime(Micros(v.number()*1e3), "from 0 to 1e12 seconds")
 }
+
 func (v Value) Millis() float64 { return v.checkTime(v.number(), "from 0 to 1e15 milliseconds") }
 func (v Value) Nanos() float64 {
 	return v.checkTime(Micros(v.number()/1e6), "from 0 to 1e21 nanoseconds")
