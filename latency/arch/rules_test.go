@@ -138,6 +138,8 @@ func TestActiveParametersCountEachUseOfAWeight(t *testing.T) {
 	}{
 		{"gemma4", ``, 4 * 32 * 1000},
 		{"longcat_flash", `,"ngram_vocab_size_ratio":2.5`, 2500 * hidden},
+		{"gemma4", `,"vision_config":{"depth":3,"hidden_size":10}`, 4*32*1000 + 3*(4*10*10+2*10*40)},
+		{"longcat_flash", `,"vision_config":{"depth":3,"hidden_size":10}`, 3 * (4*10*10 + 2*10*40)},
 		{"llama", `,"vision_config":{"depth":3,"hidden_size":10}`, 3 * (4*10*10 + 2*10*40)},
 	} {
 		m, err := inventedWith(t, c.family, c.fields)

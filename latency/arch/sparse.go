@@ -214,7 +214,7 @@ func readLongCat(cfg *hfConfig, s *modelShape) {
 	var ratio float64 // rows of the n-gram tables per vocabulary entry
 	cfg.decode("ngram_vocab_size_ratio", &ratio, "a number")
 	cfg.decode("oe_vocab_size_ratio", &ratio, "a number")
-	s.otherParams = int64(ratio*float64(s.vocabSize)) * int64(s.hiddenSize)
+	s.otherParams += int64(ratio*float64(s.vocabSize)) * int64(s.hiddenSize)
 
 	// One layer in every cli_factor runs the indexer, and the others reuse its selection.
 	if every := cfg.intOr(1, "cli_factor"); every > 1 && s.indexer != nil {
