@@ -61,3 +61,11 @@ func TestNoFactorSpeedsUpTheGEMMsOfAGeForceCard(t *testing.T) {
 	s := setup(t, "llama-3.1-8b", "rtx-4090", "", "vllm", work.Sole())
 	expect.Same(t, "floor", s.Floors()[Compute], 1.0)
 }
+
+func TestADraftModelIsDescribedWithItsDepth(t *testing.T) {
+	for method, depth := range map[string]string{"eagle": "one layer", "dflash": "5 layers", "dspark": "5 layers"} {
+		s := setup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole())
+		s.Draft = latency.Draft{Method: method, Tokens: 3}
+		expect.Says(t, method, price(t, s).Predicts(), "a draft model of "+depth)
+	}
+}
