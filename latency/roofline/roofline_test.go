@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -298,6 +299,21 @@ func TestMixedPassesLieBetweenTheirParts(t *testing.T) {
 			t.Fatal("UnpackedDecode sped up a mixed pass or changed a decode-only pass")
 		}
 	})
+}
+
+func TestAnEngineCanUnpackTheDecodesOfADeployment(t *testing.T) {
+	mixed := prompt(16, 0)
+	for range 100 {
+		mixed.AddDecode(8000)
+	}
+
+	byEngine := setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
+	byEngine.Engine.UnpackedDecode = true
+	byDeployment := setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
+	byDeployment.Deployment.UnpackedDecode = true
+
+	expect.Near(t, "a mixed pass", cost(t, price(t, byEngine), mixed), cost(t, price(t, byDeployment), mixed))
+	expect.Equal(t, "the caller's deployment", byEngine.Deployment.UnpackedDecode, false)
 }
 
 func TestMemoisationDoesNotChangePrices(t *testing.T) {
