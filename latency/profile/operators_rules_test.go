@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/work"
 )
@@ -71,4 +72,22 @@ func TestConsecutiveDecodesCostWhatTheirPassesDo(t *testing.T) {
 	d, err := p.Cost(&pass)
 	expect.NoError(t, err)
 	expect.Near(t, "the third", later[2], d.DecodeMs)
+}
+
+// 100 decodes read 4,096 bytes for each of 8,000 tokens, which takes 978 µs at 3.35 TB/s, or 122 µs within a window of
+// 1,000 tokens. With a window in three layers of four, the mean is 336 µs.
+func TestMeasuredAttentionIsBoundedByTheMeanLayer(t *testing.T) {
+	d, gpu := deployment(t)
+	full, windowed := d.Model.Layers[0], d.Model.Layers[0]
+	full.Count, windowed.Count = 8, 24
+	windowed.Attention.Window = 1000
+	d.Model = new(*d.Model)
+	d.Model.Layers = []arch.Layer{full, windowed}
+
+	for us, wantRejected := range map[string]int{"330": 1, "345": 0} {
+		ops := newOperators(d, gpu)
+		text := "prefill_chunk,kv_prefill,n_decode,kv_decode,time_us\n0,0,100,7999," + us + "\n"
+		expect.NoError(t, ops.readTable("a.csv", strings.NewReader(text), tableFormats))
+		expect.Equal(t, us+" µs", ops.Rejected, wantRejected)
+	}
 }

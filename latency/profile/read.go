@@ -207,8 +207,8 @@ func addSkew(ops *Operators, r *table.Row) {
 		max(0, min(1, skew)))
 }
 
-// attentionPeakUs returns the speed-of-light time of prefill plus decode attention, summed over one layer of each layer
-// group. point has the axes of attentionTable.
+// attentionPeakUs returns the speed-of-light time of prefill plus decode attention, as a mean over the layers.
+// point has the axes of attentionTable.
 func (ops *Operators) attentionPeakUs(point []float64) float64 {
 	s := work.Sums{
 		PrefillNew: point[0], PrefillBefore: point[1], DecodeSeqs: point[2],
@@ -221,7 +221,8 @@ func (ops *Operators) attentionPeakUs(point []float64) float64 {
 
 	us := 0.0
 	for _, o := range ops.deployment.AttentionOps(&s, nil) {
-		us += speedOfLightUs(&o, ops.gpu)
+		layerShare := float64(o.Times) / float64(ops.deployment.Model.Depth())
+		us += float64(layerShare * speedOfLightUs(&o, ops.gpu))
 	}
 	return us
 }
