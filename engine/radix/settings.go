@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -205,8 +206,8 @@ func checkUnsupported(problems *setting.Problems, s *engine.Settings, isUnsuppor
 	configured := reflect.ValueOf(s.SGLang)
 	defaults := reflect.ValueOf(engine.Defaults().SGLang)
 	for i := range configured.NumField() {
-		if key := configured.Type().Field(i).Tag.Get("yaml"); isUnsupported(key) &&
-			!configured.Field(i).Equal(defaults.Field(i)) {
+		key, _, _ := strings.Cut(configured.Type().Field(i).Tag.Get("yaml"), ",")
+		if isUnsupported(key) && !configured.Field(i).Equal(defaults.Field(i)) {
 			unsupported := usererr.New("%s does not exist under the %s rules", usererr.This, s.Rules).
 				Remedy("Remove the setting, or change %s.", usererr.Key("engine.rules"))
 			problems.Add(invalid.Setting(key, reflect.Indirect(configured.Field(i)).Interface(), unsupported))
