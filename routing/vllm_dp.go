@@ -21,7 +21,7 @@ func init() {
 		New: func(s Settings, rng *arrival.Rand) Placement {
 			b := &rankBalancer{
 				instancesPerServer: int32(s.InstancesPerServer), numClients: s.APIServerCount, rng: rng,
-				servers: map[int32]*dpServer{}, counterByRow: map[int32]*int{},
+				servers: map[int32]*dpServer{}, routeByRow: map[int32]dpRoute{},
 			}
 			b.Placement = Immediate(b, Gauges|Ends|Lazily)
 			return b
@@ -46,8 +46,8 @@ type rankBalancer struct {
 	rng                *arrival.Rand
 
 	servers      map[int32]*dpServer
-	readyServers []*dpServer    // the servers with a ready rank, sorted by id
-	counterByRow map[int32]*int // the dpClient.numOpen that counts the request
+	readyServers []*dpServer       // the servers with a ready rank, sorted by id
+	routeByRow   map[int32]dpRoute // of the open requests
 }
 
 // statsIntervalMs is min_stats_update_interval_ms of vLLM's DPCoordinator.
@@ -70,6 +70,12 @@ type dpRank struct {
 
 // dpClient counts an API server's requests to a rank: those still open, and those sent since the last report.
 type dpClient struct{ numOpen, sentSinceReport int }
+
+// dpRoute is the rank that has a request, and the API server that sent it.
+type dpRoute struct {
+	rank   *dpRank
+	client int
+}
 
 // Worker implements [Follower].
 func (b *rankBalancer) Worker(c Change) {
@@ -134,7 +140,7 @@ func (b *rankBalancer) RouteInstance(r *Request, v View, nowMs float64) (Choice,
 
 	b.release(r.Row) // a retry after a fault must not count twice
 	rank.clients[client].numOpen++
-	b.counterByRow[r.Row] = &rank.clients[client].numOpen
+	b.routeByRow[r.Row] = dpRoute{rank, client}
 	return Choice{Row: r.Row, Target: rank.target, Reason: "lowest_rank_score"}, nil
 }
 
@@ -148,9 +154,9 @@ func (b *rankBalancer) Tell(n Notice, _ float64, released []Choice) []Choice {
 
 // release stops counting a request as open at the API server that sent it.
 func (b *rankBalancer) release(row int32) {
-	if count := b.counterByRow[row]; count != nil {
-		*count--
-		delete(b.counterByRow, row)
+	if route, isOpen := b.routeByRow[row]; isOpen {
+		route.rank.clients[route.client].numOpen--
+		delete(b.routeByRow, row)
 	}
 }
 
@@ -167,8 +173,8 @@ func (s *dpServer) refreshLoads(v View, nowMs float64, numClients int) {
 		r.waiting = l.Waiting
 		r.running = l.Running
 		r.kvUsage = Load(l, 0)
-		if len(r.clients) < numClients { // the server is new, or has grown
-			r.clients = make([]dpClient, numClients)
+		if numNew := numClients - len(r.clients); numNew > 0 { // the server is new, or has grown
+			r.clients = append(r.clients, make([]dpClient, numNew)...)
 		}
 		for i := range r.clients {
 			r.clients[i].sentSinceReport = 0

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/routingtest"
 )
@@ -54,4 +55,41 @@ func TestVLLMBalancesOnlyWithinAServer(t *testing.T) {
 	if counts[0]+counts[3] > 0 || min(counts[1], counts[2]) < 35 {
 		t.Errorf("requests by rank: %v, want about half on each of 1 and 2", counts)
 	}
+}
+
+// The first API server has 10 requests open on rank 0, which it scores 2 × 10 against the 5 of the new rank.
+func TestVLLMRemembersOpenRequestsWhenAServerGrows(t *testing.T) {
+	s := routing.Defaults()
+	s.Mode = routing.VLLMDP
+	p := routing.New(s, 1)
+	view := &routingtest.View{Loads: []engine.Load{{}, {Running: 5}}}
+
+	nowMs := 0.0
+	place := func(row int32) int32 {
+		nowMs += 100 // each request sees a new report
+		choice, _, err := p.Place(&routing.Request{Row: row, Rank: -1}, view, nowMs)
+		expect.NoError(t, err)
+		return choice.Target
+	}
+	finish := func(row int32) { p.Tell(routing.Notice{Kind: engine.Finished, Row: row}, nowMs, nil) }
+	usesNewRank := func() bool {
+		var targets []int32
+		for range 30 { // enough to reach both API servers
+			targets = append(targets, place(10))
+			finish(10)
+		}
+		return slices.Contains(targets, 1)
+	}
+
+	p.Topology(routing.Change{Worker: 0, Targets: []int32{0}}, nowMs, nil)
+	for row := range int32(10) {
+		place(row)
+	}
+	p.Topology(routing.Change{Worker: 1, Targets: []int32{1}}, nowMs, nil)
+	expect.Equal(t, "while they are open", usesNewRank(), true)
+
+	for row := range int32(10) {
+		finish(row)
+	}
+	expect.Equal(t, "after they have ended", usesNewRank(), false)
 }
