@@ -13,8 +13,8 @@ import (
 //
 // The caller fills it in this order: Reset, the fields TimeMs to LocalMode, SeeBuckets, the global router,
 // ChooseBucket, SeeInstances, the placement, ChooseInstance. If no bucket takes the request, ChooseBucket is the last
-// step. Routers record their scores through [Request].Decision. Except for SeeLater, the methods that fill a Decision
-// do nothing on a nil one.
+// step. Routers record their scores through [Request].Decision. The methods that fill a Decision do nothing on a
+// nil one.
 type Decision struct {
 	TimeMs      float64 `json:"time_ms"`
 	RequestID   string  `json:"request_id"`

@@ -21,8 +21,12 @@ type deferredView struct {
 
 // SeeLater is a lazy [Decision.SeeInstances], for a view that stays unchanged until [Decision.Seen]. In a large pool,
 // it defers reading the candidates, because the log needs only the least loaded ones and the ones for which the router
-// records something. d must not be nil.
+// records something.
 func (d *Decision) SeeLater(v Weighed, loadAlpha float64) {
+	if d == nil {
+		return
+	}
+
 	ready, listed := v.Ready()
 	if !listed || len(ready) <= maxLoggedCandidates {
 		d.SeeInstances(v, loadAlpha)

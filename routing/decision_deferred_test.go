@@ -68,3 +68,15 @@ func TestALogOfManyCandidatesNeedNotReadThemAll(t *testing.T) {
 		}
 	})
 }
+
+func TestANilDecisionIgnoresALargePool(t *testing.T) {
+	defer func() {
+		if failure := recover(); failure != nil {
+			t.Error(failure)
+		}
+	}()
+
+	var d *routing.Decision
+	d.SeeLater(weighed{&routingtest.View{Loads: make([]engine.Load, 65)}}, 1)
+	d.Seen(routing.Choice{}, false)
+}
