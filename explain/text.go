@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -124,7 +125,7 @@ func (s *Story) writeInstanceChoice(b *textBuilder) {
 		return "instance " + formatTarget(d, c.ID)
 	})))
 	if len(d.Considered) > 0 && len(d.Considered) < max(len(d.Instances), d.InstancesTotal) {
-		writeParagraph(b, "The choice was among %s.", formatInstanceIDs(d.Considered))
+		writeParagraph(b, "The choice was among %s.", formatConsidered(d))
 	}
 
 	// The KV router, cache_aware and llm_d log other values than the remaining policies, and have their own tables.
@@ -336,11 +337,11 @@ func countWithVerb(n int32, noun string) string {
 	return human.Plural(n, noun) + " were"
 }
 
-// formatInstanceIDs returns text such as "instance 3" or "instances 1, 2".
-func formatInstanceIDs(ids []int32) string {
-	labels := make([]string, len(ids))
-	for i, id := range ids {
-		labels[i] = strconv.Itoa(int(id))
+// formatConsidered returns text such as "instance 3" or "instances 1, 2".
+func formatConsidered(d *routing.Decision) string {
+	labels := make([]string, len(d.Considered))
+	for i, id := range d.Considered {
+		labels[i] = formatTarget(d, id)
 	}
 	if len(labels) == 1 {
 		return "instance " + labels[0]

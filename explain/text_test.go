@@ -8,7 +8,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -103,4 +105,19 @@ It ended as unfinished (interrupted) 7 ms after arrival, with 1 token.
 			t.Errorf("%s: got%swant%s", c.name, got.String(), c.want)
 		}
 	}
+}
+
+func TestConsideredRanksAreNamedWithTheirInstance(t *testing.T) {
+	story := Story{Decision: routing.Decision{
+		Ranks:          4,
+		LocalMode:      "power_of_two",
+		LocalReason:    new("lower_load_of_two"),
+		ChosenInstance: new(int32(5)),
+		Instances:      []instanceCandidate{{ID: 2}, {ID: 3}, {ID: 5}},
+		Considered:     []int32{5, 2},
+	}}
+
+	text := textBuilder{width: 100}
+	story.writeInstanceChoice(&text)
+	expect.Says(t, "the story", text.String(), "among instances 1/1, 0/2.")
 }
