@@ -195,7 +195,7 @@ var instanceReasons = map[string]choiceReason[instanceCandidate]{
 	"prefix_hit": {
 		clause:   "it has the fewest open requests among the instances with the best match",
 		metric:   &requestCount,
-		tieBreak: randomTies,
+		tieBreak: gatewayTies,
 	},
 	"first_holder": {clause: "it was the first to get the longest matching prefix"},
 	"holder_overloaded": {

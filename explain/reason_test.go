@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/routing"
 	_ "github.com/reprise-sim/reprise/routing/kvrouter"
 	"github.com/reprise-sim/reprise/routing/routingtest"
@@ -146,5 +147,15 @@ func TestMargins(t *testing.T) {
 		if got := r.formatMargin(&c.all[0], c.all[1:], name); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
+	}
+}
+
+// Of cache_aware's gateways, only smg draws.
+func TestTheGatewayDecidesTheTiesOfCacheAware(t *testing.T) {
+	label := func(*instanceCandidate) string { return "the other" }
+	for _, name := range []string{"prefix_hit", "prefix_miss", "load_imbalance"} {
+		reason := lookupReason(instanceReasons, "cache_aware", name)
+		margin := reason.formatMargin(&instanceCandidate{}, []instanceCandidate{{ID: 1}}, label)
+		expect.Says(t, name, margin, "the gateway's rule for ties decides")
 	}
 }
