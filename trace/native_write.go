@@ -276,8 +276,14 @@ func (w *Writer) writeExperts(e *Experts) {
 	w.line.Shut('}')
 }
 
+func (r *Recorded) isEmpty() bool {
+	hasTime := !math.IsNaN(r.StartMs) || !math.IsNaN(r.FirstTokenMs) || !math.IsNaN(r.EndMs)
+	hasCount := r.CachedTokens > 0 || r.CacheMiss || r.AllOutputTokens > 0
+	return !hasTime && !hasCount && r.IDs == "" && r.Instance == ""
+}
+
 func (w *Writer) writeRecorded(r *Recorded) {
-	if r == nil || (math.IsNaN(r.StartMs) && math.IsNaN(r.FirstTokenMs) && math.IsNaN(r.EndMs) && r.IDs == "") {
+	if r == nil || r.isEmpty() {
 		return
 	}
 
