@@ -43,9 +43,10 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	return t, nil
 }
 
-// nativeFields matches the fields of the format that are, or may hold, counts of tokens, models or sessions.
+// nativeFields matches the fields of the format that are, or may hold, counts of tokens, images, models or sessions.
 var nativeFields = regexp.MustCompile(
-	`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts)$`)
+	`^(session|model|tokenizer|source|server|drafts|input|output|sampling|args|result|messages|recorded|experts|` +
+		`images|image_tokens)$`)
 
 // unreadFieldNotes returns the warnings about fields that another program added to the first rows.
 func unreadFieldNotes(inputs []*trace.Input) []trace.Note {
