@@ -66,6 +66,7 @@ func (r *nativeReader) Build(rows []nativeRow, t *Task, slab *Slab) error {
 	t.Nodes = slab.Nodes(len(rows))
 	for i, rowIndex := range r.rowOfNode {
 		row := &rows[rowIndex]
+		r.prefixMessageIDs(rows, row)
 		t.Nodes[i] = row.node
 		if err := r.setNotBefore(row, &t.Nodes[i], t.ReleaseMs); err != nil {
 			return err

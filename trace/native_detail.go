@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/tidwall/gjson"
 
@@ -45,7 +46,7 @@ func (r *nativeReader) parseDetail(name string, d *Details, slab *Slab) {
 	case "sampling":
 		d.Sampling = r.readRaw(slab)
 	case "messages":
-		d.Messages = r.parseMessages(slab)
+		d.Messages = r.readRaw(slab)
 	case "args":
 		d.Args = r.readRaw(slab)
 	case "result":
@@ -57,19 +58,32 @@ func (r *nativeReader) parseDetail(name string, d *Details, slab *Slab) {
 
 func (r *nativeReader) readRaw(slab *Slab) json.RawMessage { return slab.Bytes(r.scanner.Raw()) }
 
-// parseMessages reads the "messages" field, whose "extends" may name the call that the conversation continues.
-func (r *nativeReader) parseMessages(slab *Slab) json.RawMessage {
-	raw := r.scanner.Raw()
+// prefixMessageIDs adds the file's prefix to the ids of the calls that a row's messages name.
+func (r *nativeReader) prefixMessageIDs(rows []nativeRow, row *nativeRow) {
+	details := row.node.Details
+	prefix := r.format.idPrefix(row.place.File)
+	if prefix == "" || details == nil || details.Messages == nil {
+		return
+	}
 
-	// The id in "extends" needs the file's prefix too, which goes right after the opening quote.
-	if r.idPrefix != "" {
-		if e := gjson.GetBytes(raw, "extends"); e.Type == gjson.String && e.Str != "" {
-			idOffset := e.Index + len(`"`)
-			r.textBuf = append(append(append(r.textBuf[:0], raw[:idOffset]...), r.idPrefix...), raw[idOffset:]...)
-			raw = r.textBuf
+	references := gjson.GetBytes(details.Messages, "messages.#.output_of").Array()
+	references = append(references, gjson.GetBytes(details.Messages, "extends"))
+
+	// If the previous call was not recorded, "previous" holds the server's id of its response, which must not change.
+	if previous := gjson.GetBytes(details.Messages, "previous"); previous.Str != "" {
+		if _, err := r.findRow(rows, row, "messages.previous", prefix+previous.Str); err == nil {
+			references = append(references, previous)
 		}
 	}
-	return slab.Bytes(raw)
+
+	// Insert from the back, so that the offsets of the other references stay valid.
+	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
+	for _, reference := range references {
+		if reference.Str != "" && reference.Index > 0 {
+			idOffset := reference.Index + len(`"`)
+			details.Messages = slices.Concat(details.Messages[:idOffset], []byte(prefix), details.Messages[idOffset:])
+		}
+	}
 }
 
 func (r *nativeReader) parseExperts(slab *Slab) *Experts {
