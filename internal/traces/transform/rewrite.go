@@ -31,7 +31,7 @@ func rewriteTask(
 	task.ID = rename(task.ID)
 	for i := range task.Nodes {
 		n := &task.Nodes[i]
-		renameNode(n, rename)
+		renameNode(n, task.Nodes[:i], rename)
 		if n.Input != nil {
 			pieces, position := tasks.Pieces(nil, n.Input, int(n.Keep)), int(n.Keep)
 			for k, l := range pieces {
@@ -53,8 +53,9 @@ func rewriteTask(
 
 func sameName(name string) string { return name }
 
-// renameNode renames a node, its session, and the calls that `extends` and `output_of` name in its messages.
-func renameNode(n *trace.Node, rename func(string) string) {
+// renameNode renames a node, its session, and the calls that `extends`, `previous` and `output_of` name in its
+// messages. earlierNodes already have their new names.
+func renameNode(n *trace.Node, earlierNodes []trace.Node, rename func(string) string) {
 	n.ID = rename(n.ID)
 	if n.Session != "" {
 		n.Session = rename(n.Session)
@@ -67,6 +68,12 @@ func renameNode(n *trace.Node, rename func(string) string) {
 	references := append(gjson.GetBytes(d.Messages, "messages.#.output_of").Array(),
 		gjson.GetBytes(d.Messages, "extends"))
 
+	// If the previous call was not recorded, `previous` holds the server's id of its response, which must not change.
+	previous := gjson.GetBytes(d.Messages, "previous")
+	if previous.Str != "" && containsNode(earlierNodes, rename(previous.Str)) {
+		references = append(references, previous)
+	}
+
 	// Replace from the back, so that the offsets of the other references stay valid.
 	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
 	for _, r := range references {
@@ -75,6 +82,16 @@ func renameNode(n *trace.Node, rename func(string) string) {
 			d.Messages = slices.Concat(d.Messages[:r.Index], quoted, d.Messages[r.Index+len(r.Raw):])
 		}
 	}
+}
+
+// containsNode searches from the back, because a call usually continues a recent one.
+func containsNode(nodes []trace.Node, id string) bool {
+	for i := range slices.Backward(nodes) {
+		if nodes[i].ID == id {
+			return true
+		}
+	}
+	return false
 }
 
 // namesIn yields the names of a task, its nodes and its sessions.

@@ -239,7 +239,7 @@ func TestRedactedSettingsKeepOnlyNumbers(t *testing.T) {
 	expect.Same(t, "without", string(numericSettings([]byte(sampling), false, nil)), `{"a":1,"b":true}`)
 	expect.Same(t, "only text", numericSettings([]byte(`{"user":"me"}`), true, nil) == nil, true)
 	n := &trace.Node{ID: "b", Session: "s", Details: &trace.Details{Messages: []byte(`{"extends":"a","messages":[{"output_of":"a"},{"content":"a"}]}`)}}
-	renameNode(n, func(name string) string { return "x:" + name })
+	renameNode(n, nil, func(name string) string { return "x:" + name })
 	expect.Same(t, "renamed", n.ID+n.Session+string(n.Details.Messages), `x:bx:s{"extends":"x:a","messages":[{"output_of":"x:a"},{"content":"a"}]}`)
 }
 
