@@ -12,9 +12,8 @@ import (
 // recorder had to guess which calls form a task, a closed loop or sampled arrivals get a warning too, because new start
 // times separate the parts of a job.
 func CopyFindings(t trace.Trace, s Settings) (findings metrics.Findings, err error) {
-	repeats := s.Users != nil || s.Profile != nil
 	scalesUp := s.scaleFactor() > 1 && (s.Mode == ModeTrace || s.Capped())
-	makesCopies := repeats || scalesUp
+	makesCopies := s.repeatsTrace() || scalesUp
 	movesTasks := s.Mode == ModeConcurrency || s.DrawnArrivals() != nil
 
 	if why := t.Header().Doubt; why != "" && (makesCopies || movesTasks) {
@@ -54,7 +53,7 @@ func addReuseFinding(t trace.Trace, s Settings, findings *metrics.Findings) (err
 		}
 	}
 
-	rates, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
+	rates, err := transform.CompareCopies(t, !s.repeatsTrace())
 	// These are prefix cache hit rates, so 1 − rate is the fraction of the prompt tokens that is computed. Explained is
 	// the gain from preambles that several recorded users had in common. Additional real users would get that gain too.
 	expected := rates.Recorded + rates.Explained

@@ -14,14 +14,14 @@ type IdleCaps struct {
 	GlobalS *float64 `yaml:"global_s,omitempty" json:"global_s,omitempty" doc:"mode concurrency: limit on each period in which no call is running"`
 }
 
-// idleCaps returns the caps that apply. A profile gets AISimulate's defaults for both caps. A run with users gets only
-// the default cap for tasks, because a time in which no user sends a call is a real part of their load.
+// idleCaps returns the caps that apply. A closed loop's profile gets AISimulate's defaults for both caps. A run with
+// users gets only the default cap for tasks, because a time in which no user sends a call is a real part of their load.
 func (s Settings) idleCaps() *IdleCaps {
 	caps := *cmp.Or(s.IdleCaps, &IdleCaps{})
-	if s.Profile != nil || s.Users != nil {
+	if s.repeatsTrace() {
 		caps.TaskS = cmp.Or(caps.TaskS, new(defaultTaskIdleS))
 	}
-	if s.Profile != nil && s.Users == nil {
+	if s.repeatsTrace() && s.Users == nil {
 		caps.GlobalS = cmp.Or(caps.GlobalS, new(defaultGlobalIdleS))
 	}
 	return &caps

@@ -1,0 +1,29 @@
+package workload_test
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+func TestTheProfileOfAnOpenLoopCapsNoPauseOfALoneTask(t *testing.T) {
+	makespans := workload.Makespans{}
+	settings, alone := workload.Alone(profiled(workload.Defaults(), 60), makespans)
+	driver, err := workload.New(mustParse(t, "task slow\n a\n b after=a+600000"), settings, workload.Limits{}, alone)
+	expect.NoError(t, err)
+
+	play(driver, steady)
+	expect.Equal(t, "two calls and the pause", makespans.Of("slow"), 100+600_000+100)
+}
+
+func TestTheProfileOfAnOpenLoopMakesNoCopies(t *testing.T) {
+	settings := profiled(workload.Defaults(), 60)
+
+	findings, err := workload.CopyFindings(trace.Of(guessedTasks), settings)
+	expect.NoError(t, err)
+	expect.Equal(t, "warnings about copies", len(findings), 0)
+
+	expect.NoError(t, workload.CheckCopies(&trace.Report{Tasks: 3, Calls: 3}, settings, workload.Limits{}))
+}
