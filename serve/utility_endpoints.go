@@ -80,7 +80,7 @@ func addJSONFields(request reflect.Type, properties map[string]any) {
 		switch f := request.Field(i); {
 		case f.Anonymous:
 			addJSONFields(f.Type, properties)
-		default:
+		case f.IsExported():
 			properties[f.Tag.Get("json")] = struct{}{}
 		}
 	}
