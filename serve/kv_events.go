@@ -33,6 +33,7 @@ type KVEvents struct {
 
 // kvPublisher publishes the events of one rank.
 type kvPublisher struct {
+	instance     int
 	addr         net.Addr
 	topic        []byte
 	mu           sync.Mutex // guards subscribers
@@ -68,7 +69,7 @@ func NewRankKVEvents(ctx context.Context, endpoint, topic string, ranks []int, b
 	for i, n := range ranks {
 		k.firstPublisher = append(k.firstPublisher, len(k.publishers))
 		for range n {
-			pub := &kvPublisher{subscribers: map[*subscriber]bool{}}
+			pub := &kvPublisher{instance: i, subscribers: map[*subscriber]bool{}}
 			pub.topic = []byte(strings.ReplaceAll(topic, InstanceInTopic, strconv.Itoa(i)))
 			pub.addr, err = listenZMQ(ctx, listenAddress(host, port, len(k.publishers)), zmq4.Pub, pub.serveSubscriber)
 			if err != nil {

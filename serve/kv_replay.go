@@ -54,7 +54,7 @@ func (k *KVEvents) Replay(ctx context.Context, endpoint string) error {
 		pub.backlog = &replayBacklog{}
 		addr, err := listenZMQ(ctx, listenAddress(host, port, i), zmq4.Router, pub.serveReplay)
 		if err != nil {
-			return fmt.Errorf("instance %d: %w", i, err)
+			return fmt.Errorf("instance %d: %w", pub.instance, err)
 		}
 		k.replayAddrs = append(k.replayAddrs, addr)
 	}
