@@ -18,6 +18,7 @@ func (s *Server) parseChat(c *call, r *http.Request, body []byte) ([]*call, resp
 	c.requestEnvelope = req.requestEnvelope
 	if req.MaxCompletionTokens != nil {
 		req.MaxTokens = req.MaxCompletionTokens
+		req.maxTokensField = "max_completion_tokens"
 	}
 
 	if apiErr == nil {

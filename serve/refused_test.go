@@ -46,7 +46,7 @@ func TestErrorsMatchVLLM(t *testing.T) {
 		{completions, `{"prompt":"x","suffix":""}`, content, "suffix"},
 		{chat, `{"messages":[{"role":"user","content":"x"}],"tools":[]}`, content, "tools"},
 		{chat, `{"messages":[{"role":"user","content":"x"}],"tool_choice":"auto"}`, content, "tool_choice"},
-		{chat, `{"messages":[{"role":"user","content":"x"}],"max_completion_tokens":49}`, content, "max_tokens"},
+		{chat, `{"messages":[{"role":"user","content":"x"}],"max_completion_tokens":49}`, content, "max_completion_tokens"},
 		{generate, `{"token_ids":[1]}`, form, "body.sampling_params"},
 		{generate, `{"token_ids":[1],"sampling_params":{"temperature":-1}}`, content, "temperature"},
 		{messages, `{"messages":[{"role":"user","content":"x"}]}`, form, "body.max_tokens"},
