@@ -46,7 +46,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	if f := r.Closest; f != nil {
 		why := whyItFails(f, &r.Target)
 		if r.Refuted() {
-			why = "SLO attainment " + describeConfirmation(r.Confirmation)
+			why = describeConfirmation(r.Confirmation)
 		} else if isVoid(r) {
 			why = "did not run under the load that was asked for"
 		}
