@@ -27,9 +27,9 @@ func addGivenLoads(t *page.Table, s *study.Sweep) {
 		switch {
 		case p.Meets == nil:
 		case *p.Meets:
-			verdict = "meets the SLO"
+			verdict = wordsForTarget(s).meets
 		default:
-			verdict = "misses the SLO"
+			verdict = wordsForTarget(s).misses
 		}
 		if p.Attainment != nil {
 			verdict += ", with an attainment of " + human.Attainment(*p.Attainment)
@@ -78,7 +78,8 @@ func addSlowerKnees(t *page.Table, s *study.Sweep) {
 		}
 	}
 	if texts != nil {
-		t.AddText(fmt.Sprintf("%.4g %% slower", 100*(s.SlowerFactor-1)), "the SLO is met "+strings.Join(texts, "; "))
+		label := fmt.Sprintf("%.4g %% slower", 100*(s.SlowerFactor-1))
+		t.AddText(label, wordsForTarget(s).isMet+" "+strings.Join(texts, "; "))
 	}
 }
 

@@ -45,10 +45,7 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 	last := len(s.Axes) - 1
 	axis := s.Axes[last]
 
-	titleEnd := " that meets the SLO:"
-	if !hasSLO(s) {
-		titleEnd = " that is sustainable:"
-	}
+	titleEnd := " that " + wordsForTarget(s).meets + ":"
 	t := page.Table{Title: "The most users that meet the SLO:"}
 	switch axis {
 	case "arrival.concurrency", "arrival.rate":
@@ -147,7 +144,7 @@ func kneeHeadline(s *study.Sweep) string {
 	}
 	describe := func(k study.Knee) string { return loadOfSeries(s, k.Labels, *k.Meets) }
 	slices.SortStableFunc(knees, func(a, b study.Knee) int { return cmp.Compare(*a.Meets, *b.Meets) })
-	text := "The SLO is met up to " + describe(knees[len(knees)-1])
+	text := human.Capitalize(wordsForTarget(s).isMet) + " up to " + describe(knees[len(knees)-1])
 	if len(knees) > 1 {
 		text += ", and up to " + describe(knees[0])
 	}

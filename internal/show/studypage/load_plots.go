@@ -57,10 +57,11 @@ func curveOf(points []loadPoint, metric func(loadPoint) float64) (curve [][2]flo
 
 // loadChart is what the plots against one load have in common.
 type loadChart struct {
-	series   []loadSeries
-	x        page.Axis
-	target   *study.Target
-	kneeName string
+	series      []loadSeries
+	x           page.Axis
+	target      *study.Target
+	kneeName    string
+	kneeVerdict string // such as "meets the SLO"
 	// bandedIndex is the index of the one series that gets shaded bands. Bands of several could not be told apart.
 	bandedIndex int
 	slowerName  string
@@ -77,7 +78,12 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 		series.points = append(series.points, pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment)))
 	}
 
-	c := loadChart{x: page.Axis{Label: "multiple of the given load", From: 1}, target: &r.Target, kneeName: "headroom"}
+	c := loadChart{
+		x:           page.Axis{Label: "multiple of the given load", From: 1},
+		target:      &r.Target,
+		kneeName:    "headroom",
+		kneeVerdict: "meets the SLO",
+	}
 	if page.OrNaN(r.Headroom) > 1 {
 		series.knee = r.Headroom
 	}
@@ -91,9 +97,10 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 // sweepPlots shows each series of a sweep against its load. The one with the highest knee gets the bands.
 func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDigest) []page.Plot {
 	chart := loadChart{
-		target:     &sweep.Target,
-		kneeName:   "knee",
-		slowerName: "up to " + roundedPercent(sweep.SlowerFactor-1) + " slower",
+		target:      &sweep.Target,
+		kneeName:    "knee",
+		kneeVerdict: wordsForTarget(sweep).meets,
+		slowerName:  "up to " + roundedPercent(sweep.SlowerFactor-1) + " slower",
 	}
 	key := sweep.Target.FigureOf
 	attainmentKey := attainmentColumn(&sweep.Target, records).key
@@ -147,7 +154,7 @@ func (c *loadChart) plots() (plots []page.Plot) {
 			Title: c.target.Percentile() + " " + name + " as the load grows",
 			X:     c.x,
 			Y:     page.Axis{Unit: "ms"},
-			Help:  "The " + c.kneeName + " marks the highest load that meets the SLO.",
+			Help:  "The " + c.kneeName + " marks the highest load that " + c.kneeVerdict + ".",
 		}
 		metric := func(point loadPoint) float64 { return point.values[i] }
 		plot.Series = c.lines(metric)

@@ -173,7 +173,7 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 
 	passing := withoutSuperseded(s, meeting)
 	if len(passing) == 0 {
-		opening.Answer = page.Answer{Headline: "No trial meets the SLO", Style: page.Bad}
+		opening.Answer = page.Answer{Headline: "No trial " + wordsForTarget(s).meets, Style: page.Bad}
 		return opening
 	}
 
@@ -226,7 +226,7 @@ func slowerKneeNote(s *study.Sweep, trial study.Record) string {
 	for _, k := range s.Knees {
 		if k.Slower != nil && len(k.Labels) == len(s.Axes)-1 && isOfSeries(trial, s.Axes, k.Labels) {
 			return "On servers that are " + roundedPercent(s.SlowerFactor-1) +
-				" slower, the SLO is met " + describeSlower(s, &k) + "."
+				" slower, " + wordsForTarget(s).isMet + " " + describeSlower(s, &k) + "."
 		}
 	}
 	if isSearched(s) && !s.Live {

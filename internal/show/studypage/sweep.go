@@ -329,6 +329,19 @@ func kneeTable(s *study.Sweep) (t page.Table) {
 
 func hasSLO(s *study.Sweep) bool { return s.Target.SLA != nil || variesSLO(s) }
 
+// targetWords holds the phrases for a sweep's verdicts.
+type targetWords struct {
+	meets, misses string // said of a load or a trial
+	isMet         string // a clause with its own subject
+}
+
+func wordsForTarget(s *study.Sweep) targetWords {
+	if hasSLO(s) {
+		return targetWords{meets: "meets the SLO", misses: "misses the SLO", isMet: "the SLO is met"}
+	}
+	return targetWords{meets: "is sustainable", misses: "is not sustainable", isMet: "the load is sustainable"}
+}
+
 // variesSLO reports whether the trials have latency bounds of their own.
 func variesSLO(s *study.Sweep) bool {
 	return slices.ContainsFunc(s.Axes, func(axis string) bool { return strings.HasPrefix(axis, "sla") })

@@ -65,3 +65,29 @@ func TestASearchListsItsTrialsOnlyOnDemand(t *testing.T) {
 		}
 	}
 }
+
+func TestASearchWithoutAnSLOSpeaksOfSustainableLoads(t *testing.T) {
+	sweep, records := searched()
+	sweep.Target.SLA = nil
+	sweep.SlowerFactor = 1.25
+	sweep.Knees[0].Slower = &study.Knee{Meets: new(3.0)}
+	sweep.Points = []study.Point{
+		{Purpose: study.Given, Load: new(2.0), Meets: new(true)},
+		{Purpose: study.Given, Load: new(8.0), Meets: new(false)},
+	}
+	for _, record := range records {
+		record[sweep.Target.FigureOf("tpot")] = "10"
+	}
+
+	report := newSweepStudy(sweep, records, nil)
+	wantAll(t, report.opening.Answer.Headline, "The load is sustainable up to 4 arrivals/s")
+	wantAll(t, report.opening.Answer.Range, "the load is sustainable up to 3 arrivals/s")
+	wantAll(t, plotOf(report, "load-tpot").Help, "the highest load that is sustainable")
+	wantAll(t, fmt.Sprint(sweepConditions(sweep, records, true)),
+		"2 arrivals/s is sustainable",
+		"8 arrivals/s is not sustainable",
+		"the load is sustainable up to 3 arrivals/s")
+
+	failed := slices.DeleteFunc(records, meetsSLO)
+	wantAll(t, sweepOpening(sweep, failed, nil).Answer.Headline, "No trial is sustainable")
+}
