@@ -131,7 +131,17 @@ func (f *measuredFleet) withSettings(assignments ...keys.Assignment) (*measuredF
 	if err != nil {
 		return nil, err
 	}
-	return resolveFleet(base)
+	changed, err := resolveFleet(base)
+	if err != nil {
+		return nil, err
+	}
+
+	// The configuration has neither the form of the prompts nor a fitted host time of images.
+	changed.sentTokenIDs = f.sentTokenIDs
+	if ms := f.plan.Pools[0].Latency.ImageMs; ms != nil && changed.plan.Pools[0].Latency.ImageMs == nil {
+		changed = changed.withImageMs(*ms)
+	}
+	return changed, nil
 }
 
 func (f *measuredFleet) statesRequestTime() bool { return f.plan.Pools[0].Latency.RequestUs != nil }

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
@@ -409,6 +410,20 @@ func TestAFitSimulatesItsParametersInTheirUnits(t *testing.T) {
 	random := &measurement.Load{RandomTokens: true}
 	want.Same(t, "only experts without a stated routing", fmt.Sprint(serversOf(t, moe).routesAtRandom(random), serversOf(t, moe).routesAtRandom(&measurement.Load{}),
 		s.routesAtRandom(random), serversOf(t, moe, "latency.routing=uniform").routesAtRandom(random)), "true false false false")
+}
+
+func TestAnAlternativeDiffersOnlyInItsSetting(t *testing.T) {
+	servers := serversOf(t).withImageMs(123)
+	servers.sentTokenIDs = true
+
+	other, err := servers.withSettings(keys.Assign("the test", "latency.weights", "fp8"))
+	want.NoError(t, err)
+	want.Equal(t, "token ids", other.sentTokenIDs, true)
+	want.Near(t, "the fitted time of images", other.imageMs(), 123)
+
+	other, err = servers.withSettings(keys.Assign("the test", "latency.image_ms", "7"))
+	want.NoError(t, err)
+	want.Near(t, "an assigned time of images", other.imageMs(), 7)
 }
 
 func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
