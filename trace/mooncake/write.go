@@ -33,7 +33,10 @@ type Writer struct {
 
 func newWriter(h trace.Header, out flat.Output) *Writer {
 	w := &Writer{
-		flat:               flat.Writer{Output: out, Holds: []string{"images"}},
+		flat: flat.Writer{
+			Output: out,
+			Holds:  []string{"images", "priority", "strict_priority", "class", "dp_rank"},
+		},
 		blockSize:          h.BlockSize,
 		writesZeroPriority: h.Prioritized,
 	}

@@ -124,11 +124,15 @@ func (w *Writer) sessionName(t *trace.Task, n *trace.Node) string {
 func (w *Writer) countLostDetails(turn *Turn) {
 	w.Lose(turn.Node.NotBeforeMs > 0, "not_before_ms")
 	w.Lose(int(turn.Node.Turn) != turn.Number, "turn")
+	w.Lose(turn.Node.Priority != 0, "priority")
 
 	d := turn.Node.Details
 	if d == nil {
 		return
 	}
+	w.Lose(d.StrictPriority != 0, "strict_priority")
+	w.Lose(d.Class != "", "class")
+	w.Lose(d.DPRank != nil, "dp_rank")
 	w.Lose(d.Model != "", "model")
 	w.Lose(d.Attempt != 0, "attempt")
 	w.Lose(d.Finish != "", "finish")

@@ -29,7 +29,7 @@ type streamOutput struct{ *bufio.Writer }
 func (s streamOutput) Close() error { return s.Flush() }
 func (streamOutput) Abort() error   { return nil }
 
-// Writer is embedded in a format's writer. By default it assumes the fields of the Mooncake format.
+// Writer is embedded in a format's writer. It counts a call's optional fields as lost, unless Holds lists them.
 type Writer struct {
 	Output
 	Holds []string // additional fields that the format supports

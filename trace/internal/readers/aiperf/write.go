@@ -68,9 +68,6 @@ func (w *Writer) Write(t *trace.Task) error {
 		w.line.Optional("session_id", outputNames[turn.Session])
 		w.line.Text("context_mode", readerkit.Deltas)
 
-		w.Lose(n.Priority != 0, "priority")
-		w.Lose(n.Details != nil && n.Details.StrictPriority != 0, "strict_priority")
-		w.Lose(n.Details != nil && n.Details.Class != "", "class")
 		if err := w.Put(&w.line, n); err != nil {
 			return err
 		}

@@ -44,7 +44,7 @@ func NewWriter(out flat.Output, h trace.Header) trace.Sink { return newWriter(ou
 
 func newWriter(out flat.Output, h trace.Header) *writer {
 	w := &writer{
-		Writer:    flat.Writer{Output: out, Holds: []string{"model", "finish", "recorded"}},
+		Writer:    flat.Writer{Output: out, Holds: []string{"model", "finish", "recorded", "class"}},
 		csvWriter: csv.NewWriter(out),
 	}
 	if h.Depth != trace.Lengths {
@@ -171,7 +171,6 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 		"input ids",
 	)
 	w.Lose(n.Output != nil && n.Output.Leaf().Tokens != nil, "output.tokens")
-	w.Lose(n.Priority != 0 || d.StrictPriority != 0, "priority")
 	return row
 }
 
