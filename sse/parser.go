@@ -157,6 +157,7 @@ func (p *Parser) endLine(line []byte) bool {
 		p.name = append(p.name[:0], value...)
 	case "data":
 		if len(p.data)+len(value) > p.maxSize() {
+			p.hasData = true
 			p.tooLong = true
 			return false
 		}

@@ -29,12 +29,14 @@ func (r *Reader) Next() ([]byte, error) {
 	for {
 		rest, complete := r.parser.consume(r.unparsed)
 		r.unparsed = rest
+		if !complete && r.err == io.EOF {
+			complete = r.parser.endStream()
+		}
+
 		switch {
 		case r.parser.tooLong:
 			return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLong, r.parser.maxSize())
 		case complete:
-			return r.parser.data, nil
-		case r.err == io.EOF && r.parser.endStream() && !r.parser.tooLong:
 			return r.parser.data, nil
 		case r.err != nil:
 			return nil, r.err

@@ -119,3 +119,14 @@ func FuzzReader(f *testing.F) {
 		}
 	})
 }
+
+func TestAnOversizedEventIsReportedWhereverItEnds(t *testing.T) {
+	for _, stream := range []string{
+		"data: 12345678901\n\n",
+		"data: 1234\ndata: 1234\ndata: 1234",
+	} {
+		if got, err := events(strings.NewReader(stream), 10); len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
+			t.Errorf("%q: %q and %v, want only %v", stream, got, err, sse.ErrTooLong)
+		}
+	}
+}
