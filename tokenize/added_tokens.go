@@ -46,6 +46,9 @@ func (x *addedTokenIndex) split(text string) (segments []segment) {
 		if token.RStrip {
 			to = len(text) - len(strings.TrimLeftFunc(text[to:], unicode.IsSpace))
 		}
+		if from >= to { // the previous token has stripped all of this one
+			continue
+		}
 
 		if plainStart < from {
 			segments = append(segments, segment{text: text[plainStart:from]})
