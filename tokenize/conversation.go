@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 )
 
@@ -171,17 +173,40 @@ func (m *message) readContent(keepParts bool) error {
 		return errors.New("content must be a string or a list of parts")
 	}
 
-	texts := make([]string, len(list))
+	rawParts := gjson.ParseBytes(m.Content).Array()
+	var texts, keptParts []string
 	for i, p := range list {
 		if p.Type != "text" {
 			return fmt.Errorf("content has a part of type %s, but only text is supported", p.Type)
 		}
-		texts[i] = m.stripBillingHeader(p.Text)
+
+		rawPart := rawParts[i].Raw
+		stripped := m.stripBillingHeader(p.Text)
+		if stripped != p.Text {
+			if stripped == "" { // vLLM drops a part that holds only the header
+				continue
+			}
+			rawPart = withText(rawPart, stripped)
+		}
+		texts = append(texts, stripped)
+		keptParts = append(keptParts, rawPart)
 	}
-	if !keepParts {
+
+	if keepParts {
+		m.Content = json.RawMessage("[" + strings.Join(keptParts, ",") + "]")
+	} else {
 		m.Content = mustMarshal(strings.Join(texts, "\n"))
 	}
 	return nil
+}
+
+// withText replaces the text in a content part's JSON. The other fields keep their order.
+func withText(rawPart, text string) string {
+	old := gjson.Get(rawPart, "text")
+	if !old.Exists() { // encoding/json also matches "Text"
+		return rawPart
+	}
+	return rawPart[:old.Index] + string(mustMarshal(text)) + rawPart[old.Index+len(old.Raw):]
 }
 
 // stripBillingHeader removes the per-request line that Claude Code prepends to its system prompt.
