@@ -158,6 +158,7 @@ func TestUnsupportedTokenizersAreRejected(t *testing.T) {
 	}{
 		{"", "null", `{"type":"ByteLevel"}`, "null", "Unigram", "", `model.type must be BPE, the only supported kind of tokenizer, but is "Unigram"`},
 		{`},{"id":1,"content":""`, "null", `{"type":"ByteLevel"}`, "null", "BPE", "", "added_tokens"},
+		{"", `{"type":1}`, `{"type":"ByteLevel"}`, "null", "BPE", "", "type has a JSON number in place of"},
 		{"", `{"type":"NFKC"}`, `{"type":"ByteLevel"}`, "null", "BPE", "", "normalizer NFKC is not supported"},
 		{"", "null", `{"type":"Metaspace"}`, "null", "BPE", "", "pre_tokenizer Metaspace is not supported"},
 		{"", "null", "null", "null", "BPE", "", "needs the pre_tokenizer ByteLevel"},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -113,8 +114,8 @@ func parseComponents(text json.RawMessage) (list []part, err error) {
 	}
 
 	var p part
-	if err := json.Unmarshal(text, &p); err != nil {
-		return nil, err
+	if err := jsonfield.Unmarshal(text, &p); err != nil {
+		return nil, jsonfield.Explain(err)
 	}
 	if p.Type != "Sequence" {
 		return []part{p}, nil
