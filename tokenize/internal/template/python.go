@@ -117,11 +117,11 @@ func pythonFloat(f float64) string {
 func escapeString(text string, specialChars string, formatOther func(r rune) string) string {
 	var b strings.Builder
 	for _, r := range text {
-		switch i := strings.IndexRune("\n\r\t\b\f", r); {
+		switch i := strings.IndexRune("\n\r\t", r); {
 		case strings.ContainsRune(specialChars, r):
 			b.WriteString(`\` + string(r))
 		case i >= 0:
-			b.WriteString(`\` + "nrtbf"[i:i+1])
+			b.WriteString(`\` + "nrt"[i:i+1])
 		default:
 			b.WriteString(formatOther(r))
 		}
@@ -131,7 +131,12 @@ func escapeString(text string, specialChars string, formatOther func(r rune) str
 
 func jsonQuote(text string) string {
 	return `"` + escapeString(text, `"\`, func(r rune) string {
-		if r < ' ' {
+		switch {
+		case r == '\b':
+			return `\b`
+		case r == '\f':
+			return `\f`
+		case r < ' ':
 			return fmt.Sprintf(`\u%04x`, r)
 		}
 		return string(r)
