@@ -17,7 +17,8 @@ type notation struct {
 	noneText, trueText, falseText string
 	quote                         func(text string) string
 	comma, colon                  string
-	indent                        string // per level; "" writes one line
+	indent                        string // per level
+	breaksLines                   bool
 	sortKeys                      bool
 }
 
@@ -46,6 +47,7 @@ func Text(v jinja.Value) string {
 func JSON(v jinja.Value, options map[string]jinja.Value) string {
 	n := notation{noneText: "null", trueText: "true", falseText: "false", quote: jsonQuote, comma: ", ", colon: ": "}
 	if i := options["indent"]; i.IsInt() {
+		n.breaksLines = true
 		n.indent, n.comma = strings.Repeat(" ", int(i.AsInt())), ","
 	}
 	if options["ensure_ascii"].IsTruthy() {
@@ -93,7 +95,7 @@ func (n notation) format(v jinja.Value, lineBreak string) string {
 }
 
 func (n notation) enclose(begin string, items []string, end, lineBreak string) string {
-	if n.indent == "" || len(items) == 0 {
+	if !n.breaksLines || len(items) == 0 {
 		return begin + strings.Join(items, n.comma) + end
 	}
 	inner := lineBreak + n.indent

@@ -13,3 +13,11 @@ func TestControlCharactersAreEscapedAsInPython(t *testing.T) {
 	expect.Equal(t, "repr", pythonQuote(text), `'\x08\x0c\n'`)
 	expect.Equal(t, "json.dumps", JSON(jinja.NewString(text), nil), `"\b\f\n"`)
 }
+
+func TestAnIndentOfZeroStillBreaksLines(t *testing.T) {
+	got, err := render(`{{ [1, [2]] | tojson(indent=0) }}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect.Equal(t, "json.dumps", got, "[\n1,\n[\n2\n]\n]")
+}
