@@ -48,3 +48,11 @@ func TestABoundIsExactAndShort(t *testing.T) {
 		}
 	}
 }
+
+func TestACapitalNeedNotBeASCII(t *testing.T) {
+	for text, want := range map[string]string{"élan": "Élan", "−3 ms": "−3 ms", "": ""} {
+		if got := Capitalize(text); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
