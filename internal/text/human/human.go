@@ -18,8 +18,10 @@ func Fixed(v float64, decimals int) string {
 	switch {
 	case math.IsNaN(v):
 		return Missing
-	case math.IsInf(v, 0):
+	case math.IsInf(v, 1):
 		return "∞"
+	case math.IsInf(v, -1):
+		return "−∞"
 	}
 
 	text := strconv.FormatFloat(math.Abs(v), 'f', decimals, 64)
@@ -76,7 +78,7 @@ func Large(v float64) string {
 
 // Unit appends a unit to a formatted number, unless the number is missing or infinite.
 func Unit(text, unit string) string {
-	if text == Missing || text == "∞" || unit == "" {
+	if text == Missing || strings.HasSuffix(text, "∞") || unit == "" {
 		return text
 	}
 	return text + " " + unit

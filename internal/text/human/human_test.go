@@ -56,3 +56,9 @@ func TestACapitalNeedNotBeASCII(t *testing.T) {
 		}
 	}
 }
+
+func TestNegativeInfinityKeepsItsMinus(t *testing.T) {
+	if got := Signed(Duration(math.Inf(-1))); got != "−∞" {
+		t.Errorf("%q, want −∞", got)
+	}
+}
