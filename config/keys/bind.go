@@ -272,7 +272,7 @@ func excerpt(text string) string {
 	const maxBytes = 40
 	text, _, _ = strings.Cut(text, "\n")
 	if len(text) > maxBytes {
-		return text[:maxBytes] + "…"
+		return strings.ToValidUTF8(text[:maxBytes], "") + "…"
 	}
 	return text
 }

@@ -224,7 +224,7 @@ func isNumeric(name string, value json.RawMessage) bool {
 func excerpt(value json.RawMessage) string {
 	const maxBytes = 60
 	if len(value) > maxBytes {
-		return string(value[:maxBytes]) + "…"
+		return strings.ToValidUTF8(string(value[:maxBytes]), "") + "…"
 	}
 	return string(value)
 }
