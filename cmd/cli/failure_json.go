@@ -34,8 +34,9 @@ func asksForJSON(root *cobra.Command, args []string) (asks bool) {
 		return false
 	}
 
+	readsFlagsAfterDashes := cmd.CommandPath() == "reprise compare"
 	for _, arg := range args {
-		if arg == "--" {
+		if arg == "--" && !readsFlagsAfterDashes {
 			break
 		}
 		if name, value, _ := strings.Cut(arg, "="); name == "--json" {
