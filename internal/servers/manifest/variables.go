@@ -97,7 +97,7 @@ func (e *envExpander) interpolateWithin(w script.Word, depth int) script.Word {
 			return rest.Slice(0, 1), 2
 		}
 		if m := bareReference.FindStringSubmatch(text); m != nil && (e.isCompose || m[1] == strings.ToUpper(m[1])) {
-			return e.valueOf(m[1]), len(m[0])
+			return e.valueOf(m[1], rest.Slice(0, len(m[0]))), len(m[0])
 		}
 
 		match := bracedReference.FindStringSubmatch(text)
@@ -106,7 +106,7 @@ func (e *envExpander) interpolateWithin(w script.Word, depth int) script.Word {
 		}
 		name, operator := match[1], match[2][len(match[2])-1]
 		if operator == '}' {
-			return e.valueOf(name), len(match[0])
+			return e.valueOf(name, rest.Slice(0, len(match[0]))), len(match[0])
 		}
 
 		// The remaining forms have an operand: "-" gives a default, "+" an alternative, and "?" an error message.
@@ -120,7 +120,7 @@ func (e *envExpander) interpolateWithin(w script.Word, depth int) script.Word {
 		case end == len(text), depth == maxNesting, e.Open && !e.isCompose && !isSet:
 			return script.Unknown(name), min(end+1, len(text))
 		case operator == '?', operator == '-' && isSet:
-			return e.valueOf(name), end + 1
+			return e.valueOf(name, rest.Slice(0, end+1)), end + 1
 		case operator == '+' && !isSet:
 			return script.Word{}, end + 1
 		default:
@@ -149,11 +149,18 @@ func closingBrace(text string) int {
 	return len(text)
 }
 
-func (e *envExpander) valueOf(name string) script.Word {
-	if value, ok := e.Values[name]; ok {
-		return value
+// valueOf returns the container's value of a variable. Compose would take the host's, which is unknown, so there the
+// container's value counts as a default.
+func (e *envExpander) valueOf(name string, reference script.Word) script.Word {
+	value, ok := e.Values[name]
+	if !ok {
+		return script.Unknown(name)
 	}
-	return script.Unknown(name)
+
+	if e.isCompose && !script.IsUnknown(value.Text()) {
+		e.usedDefaults = append(e.usedDefaults, variableRef{name, reference.Used()})
+	}
+	return value
 }
 
 // expand returns a scalar with all its variables filled in.
