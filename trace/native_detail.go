@@ -6,8 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/files/messageids"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
@@ -66,23 +65,13 @@ func (r *nativeReader) prefixMessageIDs(rows []nativeRow, row *nativeRow) {
 		return
 	}
 
-	references := gjson.GetBytes(details.Messages, "messages.#.output_of").Array()
-	references = append(references, gjson.GetBytes(details.Messages, "extends"))
-
-	// If the previous call was not recorded, "previous" holds the server's id of its response, which must not change.
-	if previous := gjson.GetBytes(details.Messages, "previous"); previous.Str != "" {
-		if _, err := r.findRow(rows, row, "messages.previous", prefix+previous.Str); err == nil {
-			references = append(references, previous)
-		}
+	isCall := func(id string) bool {
+		_, err := r.findRow(rows, row, "messages.previous", prefix+id)
+		return err == nil
 	}
-
-	// Insert from the back, so that the offsets of the other references stay valid.
-	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
-	for _, reference := range references {
-		if reference.Str != "" && reference.Index > 0 {
-			idOffset := reference.Index + len(`"`)
-			details.Messages = slices.Concat(details.Messages[:idOffset], []byte(prefix), details.Messages[idOffset:])
-		}
+	for _, id := range messageids.Find(details.Messages, isCall) {
+		idOffset := id.Index + len(`"`)
+		details.Messages = slices.Concat(details.Messages[:idOffset], []byte(prefix), details.Messages[idOffset:])
 	}
 }
 

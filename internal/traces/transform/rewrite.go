@@ -7,8 +7,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/gjson"
-
+	"github.com/reprise-sim/reprise/internal/files/messageids"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -65,21 +64,12 @@ func renameNode(n *trace.Node, earlierNodes []trace.Node, rename func(string) st
 	if d == nil || d.Messages == nil {
 		return
 	}
-	references := append(gjson.GetBytes(d.Messages, "messages.#.output_of").Array(),
-		gjson.GetBytes(d.Messages, "extends"))
 
-	// If the previous call was not recorded, `previous` holds the server's id of its response, which must not change.
-	previous := gjson.GetBytes(d.Messages, "previous")
-	if previous.Str != "" && containsNode(earlierNodes, rename(previous.Str)) {
-		references = append(references, previous)
-	}
-
-	// Replace from the back, so that the offsets of the other references stay valid.
-	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
-	for _, r := range references {
-		if r.Str != "" && r.Index > 0 && rename(r.Str) != r.Str {
-			quoted, _ := json.Marshal(rename(r.Str)) // a string always marshals
-			d.Messages = slices.Concat(d.Messages[:r.Index], quoted, d.Messages[r.Index+len(r.Raw):])
+	isCall := func(id string) bool { return containsNode(earlierNodes, rename(id)) }
+	for _, id := range messageids.Find(d.Messages, isCall) {
+		if newID := rename(id.Str); newID != id.Str {
+			quoted, _ := json.Marshal(newID) // a string always marshals
+			d.Messages = slices.Concat(d.Messages[:id.Index], quoted, d.Messages[id.Index+len(id.Raw):])
 		}
 	}
 }
