@@ -503,10 +503,7 @@ func (r *fleetReader) gapError() error {
 
 // gapMessage says why a setting cannot be read, and which argument gives it.
 func gapMessage(gap servercmd.Gap) *usererr.Error {
-	argument := "--set " + gap.Key + "=VALUE"
-	if flag := tunable.Lookup(gap.Key).Flag; flag != "" {
-		argument = "--" + flag
-	}
+	argument := cmp.Or(tunable.FleetFlag(gap.Key), "--set "+gap.Key+"=VALUE")
 	if gap.Key == "cluster.cache" || gap.Key == "engine.speculative" {
 		argument = "--set and the keys under " + gap.Key
 	}

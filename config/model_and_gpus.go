@@ -178,7 +178,7 @@ func (c *Config) blameMissingFlag(err error) error {
 		origin.Kind == keys.Varied
 	for _, p := range problems {
 		if p.Key == missingKey && !c.keyTracker.Mentions(missingKey) && byFlag {
-			p.At = "--" + tunable.Lookup(missingKey).Flag
+			p.At = tunable.FleetFlag(missingKey)
 			p.Key = ""
 		}
 	}

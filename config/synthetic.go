@@ -1,6 +1,8 @@
 package config
 
 import (
+	"strings"
+
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/synth"
 )
@@ -36,6 +38,9 @@ func LoadSpec(file string, short []Short, set []string) (synth.Spec, error) {
 	}
 
 	for _, s := range short {
+		// A flag such as --input stands for the value of a fixed distribution.
+		section, _, _ := strings.Cut(s.Set, "=")
+		r.Flags[section+".value"] = s.Flag
 		r.SetBy(s.Flag, s.Set)
 	}
 	for _, argument := range set {

@@ -10,16 +10,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// bareNumberIsSeconds holds the flags for which a bare number can only mean seconds. For the
+// bareNumberIsSeconds holds the flags without a key for which a bare number can only mean seconds. For the
 // others, such as --retry-delay 500, it could be another unit.
 var bareNumberIsSeconds = map[string]bool{
-	"max-time": true,
-	"timeout":  true,
-	"stall":    true,
-	"ramp":     true,
-	"for":      true,
-	"window":   true,
-	"measure":  true,
+	"timeout": true,
+	"stall":   true,
+	"for":     true,
+	"window":  true,
 }
 
 // bareDuration is a duration flag that handles a number without a unit.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/page"
@@ -27,13 +28,11 @@ type correctionFlags struct {
 	requestFitFlags []string // names of the flags that a fit of forward passes rejects
 }
 
-// add defines the flags of a correction. cmd must already have the flags in [modelFlags].
+// add defines the flags of a correction. cmd must already have the flags that every kind of fit takes.
 func (f *correctionFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	endGroup := beginGroup(cmd, systemGroup)
-	f.keyFlags.defineFlags(flags, slices.DeleteFunc(slices.Clone(systemFlags), func(k keyFlag) bool {
-		return k.name != "instances" && k.name != "router"
-	}))
+	f.keyFlags.defineFlags(flags, tunable.FlagNamed("instances"), tunable.FlagNamed("router"))
 	f.keyFlags.addServers(flags)
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	addCompletion(cmd, "router", oneOf(routerNames()...))
@@ -41,24 +40,24 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 	endGroup()
 
 	endGroup = beginGroup(cmd, loadGroup)
-	f.keyFlags.defineFlags(flags, []keyFlag{
-		{"rate", "arrival.rate", false,
-			"the benchmark sent `N` requests per second, if its result does not say; inf: all at once"},
-		{"concurrency", "arrival.concurrency", false,
-			"the benchmark ran at most `N` requests at a time, if its result does not say"},
-		{"images", "trace.images", false, "each request of the benchmark had `N` images"},
-		imageSizeFlag,
-	})
+	f.keyFlags.defineFlags(flags,
+		flagWithHelp("rate", "the benchmark sent `N` requests per second, if its result does not say; inf: all at once"),
+		flagWithHelp("concurrency", "the benchmark ran at most `N` requests at a time, if its result does not say"),
+		flagWithHelp("images", "each request of the benchmark had `N` images"),
+		tunable.FlagNamed("image-size"),
+	)
 	endGroup()
 	f.keyFlags.addTraceFlags(cmd)
 
 	f.requestFitFlags = []string{"server-command", "deployment", "workload", "set"}
 	for _, k := range f.keyFlags.shortFlags {
-		f.requestFitFlags = append(f.requestFitFlags, k.name)
+		f.requestFitFlags = append(f.requestFitFlags, k.Name)
 	}
 
 	// The model flags are appended last so that they stay out of requestFitFlags: every kind of fit takes them.
-	f.keyFlags.shortFlags = append(f.keyFlags.shortFlags, modelFlags...)
+	for _, name := range []string{"gpu", "model", "weights", "kv-cache-dtype", "tp", "dp", "ep"} {
+		f.keyFlags.shortFlags = append(f.keyFlags.shortFlags, tunable.FlagNamed(name))
+	}
 }
 
 // checkUnset returns an error if a flag is given that only a correction takes.

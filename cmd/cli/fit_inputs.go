@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/loadtest"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/runs"
@@ -88,8 +89,8 @@ func measurementPaths(args []string) (paths []string, err error) {
 
 // isOnCommandLine reports whether a key was set by a flag or by --set.
 func (f *correctionFlags) isOnCommandLine(cmd *cobra.Command, key string) bool {
-	byFlag := func(k keyFlag) bool {
-		return keys.Within(key, k.key) && cmd.Flags().Changed(k.name)
+	byFlag := func(k tunable.Flag) bool {
+		return keys.Within(key, k.Key) && cmd.Flags().Changed(k.Name)
 	}
 	bySet := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -11,21 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
-
-// extraFlagsByKey maps the settings that [flagsByKey] lacks to flags whose names differ from the key.
-var extraFlagsByKey = map[string]string{
-	"arrival.profile":              "duration",
-	"arrival.idle_caps":            "idle-cap",
-	"model_name":                   "model",
-	"tensor_parallel_size":         "tp",
-	"dp_size":                      "dp",
-	"pipeline_parallel_size":       "pp",
-	"expert_parallel_size":         "ep",
-	"decode_context_parallel_size": "dcp",
-	"sla.ttft_ms":                  "sla-ttft",
-	"sla.itl_ms":                   "sla-itl",
-	"sla.e2e_ms":                   "sla-e2e",
-}
 
 // withFlagNames rewrites setting errors to name the flag that the user typed. Other errors are unchanged.
 func withFlagNames(flags *pflag.FlagSet, err error) error {
@@ -83,17 +69,19 @@ func nameByFlag(flags *pflag.FlagSet, key string) usererr.Name {
 	}
 
 	flag := "--" + name
-	return usererr.Name{Text: flag, Setter: flag + " ", Unit: tunable.TimeUnit(flag)}
+	return usererr.Name{Text: flag, Setter: flag + " ", Unit: tunable.FlagNamed(name).Unit()}
 }
 
-// flagForKey returns the name of a setting's flag, without dashes. It tries [flagsByKey], [extraFlagsByKey], the key's
+// flagForKey returns the name of a setting's flag, without dashes. It tries the table of flags, the key's
 // last element and the key's section. If there is no such flag, it returns the key.
 func flagForKey(flags *pflag.FlagSet, key string) string {
-	if flag, ok := flagsByKey(flags)[key]; ok {
-		return strings.TrimPrefix(flag, "--")
-	}
-	if name, ok := extraFlagsByKey[strings.TrimPrefix(key, "engine.")]; ok {
-		return name
+	for _, row := range tunable.AllFlags() {
+		// The latency model names its settings without their sections.
+		isKey := slices.Contains([]string{key, "engine." + key, "latency." + key}, row.Key)
+		isSection := strings.HasPrefix(key, "arrival.") && row.Covers(key)
+		if (isKey || isSection) && flags.Lookup(row.Name) != nil {
+			return row.Name
+		}
 	}
 	if strings.HasPrefix(key, "sla.classes.") {
 		return "slo"

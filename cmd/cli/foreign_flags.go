@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/synonyms"
@@ -134,7 +135,7 @@ func foreignFlagRemedy(cmd *cobra.Command, name string) (remedy string) {
 
 // keyRemedy says how to set the configuration key that corresponds to an unknown flag, or returns "".
 func keyRemedy(cmd *cobra.Command, name string) string {
-	key := keyOfFlag(name, systemFlags, modelFlags, latencyFlags)
+	key := keyOfFlag(name, tunable.Fleet, tunable.ForwardPass)
 	if key != "" && cmd.Name() == "init" {
 		return fmt.Sprintf("Remove it, and then set %s in the reprise.yaml that init writes.", key)
 	}
@@ -159,12 +160,12 @@ func keyRemedy(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// keyOfFlag returns the key of the first flag in lists that has the given name or a synonym of it, or "".
-func keyOfFlag(name string, lists ...[]keyFlag) string {
+// keyOfFlag returns the key of the first flag in some groups that has the given name or a synonym of it, or "".
+func keyOfFlag(name string, groups ...tunable.FlagGroup) string {
 	names := append(synonyms.Flags.Of(name), name)
-	for _, flag := range slices.Concat(lists...) {
-		if slices.Contains(names, flag.name) {
-			return flag.key
+	for _, flag := range tunable.FlagsIn(groups...) {
+		if slices.Contains(names, flag.Name) {
+			return flag.Key
 		}
 	}
 	return ""

@@ -12,18 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// layoutFlagsByKey names the flags of `reprise latency show` that a remedy may change.
-var layoutFlagsByKey = map[string]string{
-	tunable.TensorParallel:       "--tp",
-	tunable.DataParallel:         "--dp",
-	tunable.PipelineParallel:     "--pp",
-	tunable.ExpertParallel:       "--ep",
-	deploy.DCPKey:                "--dcp",
-	tunable.Weights:              "--weights",
-	tunable.GPUMemoryUtilization: "--gpu-memory-utilization",
-	tunable.MaxNumSeqs:           "--max-num-seqs",
-}
-
 // withRemedies extends an error that depends on the layout, by suggesting flags with which the server would start.
 func (f *latencyShowFlags) withRemedies(err error) error {
 	if !deploy.DependsOnLayout(err) {
@@ -31,7 +19,8 @@ func (f *latencyShowFlags) withRemedies(err error) error {
 	}
 
 	nameOf := func(key string) usererr.Name {
-		return usererr.Name{Text: layoutFlagsByKey[key], Setter: layoutFlagsByKey[key] + " "}
+		flag := "--" + tunable.FlagFor(key).Name
+		return usererr.Name{Text: flag, Setter: flag + " "}
 	}
 
 	message := usererr.Of(err)

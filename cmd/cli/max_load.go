@@ -100,7 +100,7 @@ func (f *sweepFlags) explainEmptyGrid(cmd *cobra.Command, args []string) error {
 	// A list in another flag was meant as an axis.
 	assignments := slices.Clone(flagValuesOrArgs(cmd, "set"))
 	for _, k := range f.keyFlags.shortFlags {
-		assignments = append(assignments, k.name+"="+cmd.Flags().Lookup(k.name).Value.String())
+		assignments = append(assignments, k.Name+"="+cmd.Flags().Lookup(k.Name).Value.String())
 	}
 	var axes []string
 	for _, assignment := range assignments {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -221,7 +222,7 @@ func TestAFlagOfTheWorkloadHasOneDefinition(t *testing.T) {
 	var shared cobra.Command
 	var workFlags runFlags
 	workFlags.addWorkload(&shared)
-	workFlags.keyFlags.defineFlags(shared.Flags(), []keyFlag{seedFlag})
+	workFlags.keyFlags.defineFlags(shared.Flags(), tunable.FlagNamed("seed"))
 	addSLO(&shared, &workFlags.keyFlags.sla)
 
 	for _, name := range []string{"simulate", "replay", "sweep", "recommend", "fleet"} {
@@ -229,7 +230,7 @@ func TestAFlagOfTheWorkloadHasOneDefinition(t *testing.T) {
 		expect.NoError(t, err)
 
 		shared.Flags().VisitAll(func(want *pflag.Flag) {
-			generatesTraffic := slices.ContainsFunc(trafficFlags, func(k keyFlag) bool { return k.name == want.Name })
+			generatesTraffic := tunable.FlagNamed(want.Name).Group == tunable.Traffic
 			switch got := cmd.Flags().Lookup(want.Name); {
 			case name == "fleet" && generatesTraffic:
 			case got == nil:

@@ -19,14 +19,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/loadtest"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/run/deploy"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -125,39 +121,13 @@ func (f *studyFlags) parseGrid(cmd *cobra.Command) (g sweep.Grid, err error) {
 	}
 
 	for _, argument := range f.vary {
-		axis, err := f.parseAxis("--vary", argument)
+		axis, err := parseAxis("--vary", argument)
 		if err != nil {
 			return nil, err
 		}
 		g = append(g, axis)
 	}
 	return g, nil
-}
-
-// latencyFlags holds the keys of the flags of latency show that neither [modelFlags] nor vLLM has.
-var latencyFlags = []keyFlag{
-	{name: "pp", key: tunable.PipelineParallel},
-	{name: "dcp", key: deploy.DCPKey},
-	{name: "routing", key: "latency.routing"},
-	{name: "calibration", key: "latency.calibration"},
-	{name: "two-batch-overlap", key: "latency.two_batch_overlap"},
-}
-
-// parseAxis parses the KEY=VALUES argument of --vary or --also. In place of the key, it accepts the name of a flag that
-// is short for the key, in Reprise or in vLLM.
-func (f *studyFlags) parseAxis(flag, argument string) (keys.Axis, error) {
-	location := flag + " " + argument
-	name, values, _ := strings.Cut(argument, "=")
-	name = strings.TrimPrefix(name, "--")
-
-	shortFlags := slices.Concat(systemFlags, f.keyFlags.shortFlags, modelFlags, loadFlags, trafficFlags, latencyFlags)
-	if i := slices.IndexFunc(shortFlags, func(k keyFlag) bool { return k.name == name }); i >= 0 {
-		argument = shortFlags[i].key + "=" + values
-	} else if key := servercmd.Key("vllm", name); strings.HasSuffix(key, "."+strings.ReplaceAll(name, "-", "_")) {
-		// A flag of vLLM must have the same name as its key, because the values of other flags may need converting.
-		argument = key + "=" + values
-	}
-	return keys.ParseAxis(location, argument)
 }
 
 // loadBase reads the configuration. The assignments in initial are applied before the flags. A --price without a GPU's

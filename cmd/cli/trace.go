@@ -6,8 +6,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -32,52 +35,42 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	defer beginGroup(cmd, readingGroup)()
 	flags := cmd.Flags()
 	f.settings = config.Defaults().Trace
-	flags.StringVar(&f.settings.Format, "format", f.settings.Format,
-		"format of the files (see: reprise catalog formats)")
-	flags.IntVar(&f.blockSize, "block-size", 0, "tokens per block id (default: the format's)")
-	if flags.Lookup("ids") == nil { // trace mix and trace redact have their own
-		flags.StringVar(&f.settings.IDs, "ids", f.settings.IDs,
-			"scope in which equal block ids mean equal content: global, file, session")
-		addCompletion(cmd, "ids", oneOf(f.settings.IDs, trace.IDsGlobal, trace.IDsFile, trace.IDsSession))
+	choicesByFlag := map[string][]string{
+		"format":    append([]string{f.settings.Format}, formats.Names()...),
+		"ids":       {f.settings.IDs, trace.IDsGlobal, trace.IDsFile, trace.IDsSession},
+		"ids-cover": {f.settings.IDsCover, trace.CoverStarted, trace.CoverFull},
+		"prompts":   {trace.PromptsWhole, trace.PromptsAdded},
+		"rows":      {formats.Auto, formats.RowsLogged, formats.RowsPlain},
+		"sharing":   {sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone},
+		"time-unit": formats.TimeUnits(),
 	}
 
-	flags.StringVar(&f.settings.Prompts, "prompts", "",
-		"what a turn's row holds: its whole prompt, or the added tokens: `whole|added` (default: as the file says)")
-	flags.BoolVar(&f.settings.Sessions, "sessions", false,
-		"infer conversations from the block hashes of a vllm-vcr capture")
-	flags.IntVar(&f.settings.OutputTokens, "output-tokens", 0,
-		"output length of requests that have neither an output nor a token limit")
-	flags.StringVar(&f.settings.IDsCover, "ids-cover", f.settings.IDsCover,
-		"whether a prompt's partial last block has an id (started) or not (full)")
-	flags.StringVar(&f.settings.Tokenizer, "tokenizer", "",
-		"`DIR` with a model's tokenizer.json and chat template, to turn the text of the trace into tokens")
+	for _, row := range tunable.FlagsIn(tunable.Reading) {
+		if flags.Lookup(row.Name) != nil { // trace mix and trace redact have their own --ids
+			continue
+		}
+		f.define(flags, row)
+		if choices := choicesByFlag[row.Name]; choices != nil {
+			addCompletion(cmd, row.Name, oneOf(choices...))
+		}
+	}
+}
 
-	flags.StringVar(&f.settings.Rows, "rows", "",
-		"auto drops a log's duplicates and warm-ups and fills in what it lacks, logged fills in nothing, and plain takes every row as written: `auto|logged|plain`")
-	flags.StringVar(&f.settings.TimeUnit, "time-unit", "",
-		"unit of the times in a request log or Mooncake trace: `s|ms|us|ns`")
-	flags.StringVar(&f.settings.Sharing, "sharing", "",
-		"whether shared prefixes are inferred from logged cache hits, from sessions, or not at all: `logged|sessions|none` (default: the columns that it has)")
-	flags.IntVar(&f.settings.SharedPrefix, "shared-prefix", 0,
-		"all prompts of a request log start with the same `N` tokens")
-	flags.StringVar(&f.settings.OnlyModel, "only-model", "",
-		"read only the rows of a request log whose model is `NAME`")
-	flags.StringVar(&f.settings.ClassColumn, "class-column", "",
-		"the column `NAME` of a request log holds each request's class, such as its tenant or tier")
-	flags.StringVar(&f.settings.Match, "match", "",
-		"read only the series of a Prometheus with these `LABELS`, such as model_name=chat")
-	flags.StringVar(&f.settings.Period, "period", "",
-		"`PERIOD` to read from a Prometheus or an engine's log: a duration such as 7d, or FROM..TO in RFC 3339 (default: 24h, or all of a file)")
-	flags.Var(columnFlag{&f.settings.Column}, "column",
-		"name a column or nested field of a request log: `THING=FIELD`, such as input=usage.in; THING is "+
-			strings.Join(f.settings.Column.Keys(), ", "))
-
-	addCompletion(cmd, "rows", oneOf(formats.Auto, formats.RowsLogged, formats.RowsPlain))
-	addCompletion(cmd, "time-unit", oneOf(formats.TimeUnits()...))
-	addCompletion(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))
-	addCompletion(cmd, "format", oneOf(append([]string{f.settings.Format}, formats.Names()...)...))
-	addCompletion(cmd, "prompts", oneOf(trace.PromptsWhole, trace.PromptsAdded))
-	addCompletion(cmd, "ids-cover", oneOf(f.settings.IDsCover, trace.CoverStarted, trace.CoverFull))
+// define binds a flag to the field of its key.
+func (f *traceFlags) define(flags *pflag.FlagSet, row tunable.Flag) {
+	value, _ := keys.Lookup(&f.settings, strings.TrimPrefix(row.Key, "trace."))
+	switch field := value.Addr().Interface().(type) {
+	case *string:
+		flags.StringVar(field, row.Name, *field, row.Help)
+	case *bool:
+		flags.BoolVar(field, row.Name, *field, row.Help)
+	case *int:
+		flags.IntVar(field, row.Name, *field, row.Help)
+	case **int: // the block size, which stays nil without its flag
+		flags.IntVar(&f.blockSize, row.Name, 0, row.Help)
+	case *sheet.Columns:
+		flags.Var(columnFlag{field}, row.Name, row.Help+"; THING is "+strings.Join(field.Keys(), ", "))
+	}
 }
 
 func requireFiles(cmd *cobra.Command, args []string) error {

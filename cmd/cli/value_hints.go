@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -124,7 +125,7 @@ func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string
 		}
 
 		name := strings.TrimLeft(typedFlag, "-")
-		key := cmp.Or(keyOfFlag(name, systemFlags, modelFlags, loadFlags, trafficFlags), servercmd.Key("vllm", name))
+		key := cmp.Or(keyOfFlag(name, tunable.Fleet, tunable.ForwardPass, tunable.Load, tunable.Traffic), servercmd.Key("vllm", name))
 		if isInfiniteRate(cmd, key, value) {
 			message = withBurstRemedies(message.Remedy("But --rate does not take inf."))
 		} else if cmd.Name() == "sweep" && variedValues(value) != "" {
@@ -142,16 +143,10 @@ func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, err error) error 
 	}
 
 	name := e.GetFlag().Name
-	key := servercmd.Key("vllm", name)
-	for _, flag := range timeFlags {
-		if flag.name == name && flag.key != warmUpKey {
-			key = flag.key
-		}
-	}
-	if key == "" {
+	if tunable.FlagNamed(name).Key == "" {
 		return err
 	}
-	return usererr.Of(err).Remedy("To try several values, use --vary %s=A,B instead, without units.", key)
+	return usererr.Of(err).Remedy("To try several values, use --vary %s=A,B instead.", name)
 }
 
 // typedValueOf returns what --set or a flag gave for the key of a problem, or "".

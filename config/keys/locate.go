@@ -111,7 +111,7 @@ func (r *Reading) settableName(key string) usererr.Name {
 	name := usererr.Name{Text: withBrackets(key), Setter: "--set " + key + "="}
 	if flag := r.Flags[key]; flag != "" {
 		name.Setter = flag + " "
-		name.Unit = tunable.TimeUnit(flag)
+		name.Unit = tunable.FlagFor(key).Unit()
 	}
 	return name
 }
@@ -134,7 +134,7 @@ func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 		return usererr.Name{Text: name.Text, Setter: flag + " " + typedKey + "="}
 	case flag == "--vary" && hasValues && !isBelow(key, axis) && r.Wrote(key):
 		return usererr.Name{Text: flag + " " + axis, Setter: flag + " " + axis + "="}
-	case flag == tunable.FlagNamedAfter(key) || flag == "--"+tunable.Lookup(key).Flag:
+	case flag == tunable.FlagNamedAfter(key) || flag == tunable.FleetFlag(key):
 		name.Text = flag
 		if value, _ := Lookup(r.settings.Addr().Interface(), key); value.IsValid() && !isSection(value.Type()) {
 			name.Setter = flag + " "

@@ -9,6 +9,7 @@ import (
 	"mvdan.cc/sh/v3/shell"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 )
 
 // runPair is a metric of two published runs that differ in one thing, before and after that change.
@@ -61,12 +62,6 @@ func simulatePairs(path string) (pairs []runPair, err error) {
 	return pairs, t.Err()
 }
 
-// pairFlags maps the flags that a pair may have, besides --server-command and --set, to their configuration keys.
-var pairFlags = map[string]string{
-	"gpu": "latency.gpu", "input": "trace.input", "output": "trace.output", "shared-prefix": "trace.shared_prefix",
-	"concurrency": "arrival.concurrency", "rate": "arrival.rate", "limit": "limits.requests",
-}
-
 // parseSimulateArgs converts arguments of `reprise simulate` to the sources of a configuration.
 func parseSimulateArgs(args string) (sources config.Sources, err error) {
 	argv, err := shell.Fields(args, func(string) string { return "" })
@@ -77,9 +72,9 @@ func parseSimulateArgs(args string) (sources config.Sources, err error) {
 	flags := pflag.NewFlagSet("simulate", pflag.ContinueOnError)
 	flags.StringVar(&sources.ServerCommand, "server-command", "", "")
 	flags.StringArrayVar(&sources.Set, "set", nil, "")
-	for name, key := range pairFlags {
-		flags.Func(name, "", func(value string) error {
-			sources.Short = append(sources.Short, config.Short{Flag: "--" + name, Set: key + "=" + value})
+	for _, flag := range tunable.FlagsIn(tunable.Fleet, tunable.Load, tunable.Traffic, tunable.Reading) {
+		flags.Func(flag.Name, "", func(value string) error {
+			sources.Short = append(sources.Short, config.Short{Flag: "--" + flag.Name, Set: flag.Key + "=" + value})
 			return nil
 		})
 	}

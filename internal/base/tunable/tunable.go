@@ -37,48 +37,46 @@ const (
 	Seed                 = "seed"
 )
 
-// Setting holds the flag and the display names of a key. Any of these may be "".
+// Setting holds the display names of a key. Any of these may be "".
 type Setting struct {
 	Key    string
-	Flag   string // without its dashes
 	Short  string // as the header of a column
 	Topic  string
 	Phrase string // a template in which the value replaces the asterisk
 }
 
 var settings = []Setting{
-	{GPU, "gpu", "GPU", "GPU", "*"},
-	{Model, "model", "", "model", "*"},
-	{Engine, "engine", "", "engine", "*"},
-	{Instances, "instances", "instances", "instances", "* instances"},
-	{Price, "price", "", "price", "$* per GPU-hour"},
-	{Router, "router", "router", "router", "* router"},
-	{TensorParallel, "tp", "TP", "tensor parallelism", "TP*"},
-	{Seed, "seed", "", "", ""},
-	{DataParallel, "", "", "data parallelism", "DP*"},
-	{KVCache, "", "", "the KV cache's format", "* KV cache"},
-	{HostRatio, "", "", "CPU offload", "CPU offload of * × the KV cache"},
-	{HostGiB, "", "", "CPU offload", "* GiB of CPU offload"},
-	{Store + ".gib", "", "", "the shared store", "a shared store of * GiB"},
-	{Store + ".gib_per_gpu", "", "", "the shared store", "a shared store of * GiB per GPU"},
-	{Store + ".gbps", "", "", "the store's speed", "store reads at * GB/s"},
-	{Store + ".total_gbps", "", "", "the store's speed", "store reads at * GB/s in all"},
-	{"cluster.global_router.mode", "", "", "bucket router", "buckets by *"},
-	{"cluster.scaling.policy", "", "", "scaling", "scaled by the * policy"},
-	{"arrival.speedup", "", "", "load", "* × the recorded load"},
-	{"arrival.scale", "", "", "load", "* × the users"},
-	{"arrival.rate", "", "", "load", "* arrivals/s"},
-	{"arrival.users", "", "", "load", "* users"},
-	{"arrival.concurrency", "", "", "load", "* concurrent tasks"},
-	{"sla.ttft_ms", "", "", "SLO", "a TTFT SLO of * ms"},
-	{"sla.itl_ms", "", "", "SLO", "a TPOT SLO of * ms"},
-	{"sla.e2e_ms", "", "", "SLO", "an E2E SLO of * ms"},
-	{"limits.requests", "", "", "the number of requests", "at most * requests"},
-	{"targets", "", "", "their servers", "*"},
-	{"reprise", "", "", "the version of Reprise", ""},
+	{GPU, "GPU", "GPU", "*"},
+	{Model, "", "model", "*"},
+	{Engine, "", "engine", "*"},
+	{Instances, "instances", "instances", "* instances"},
+	{Price, "", "price", "$* per GPU-hour"},
+	{Router, "router", "router", "* router"},
+	{TensorParallel, "TP", "tensor parallelism", "TP*"},
+	{DataParallel, "", "data parallelism", "DP*"},
+	{KVCache, "", "the KV cache's format", "* KV cache"},
+	{HostRatio, "", "CPU offload", "CPU offload of * × the KV cache"},
+	{HostGiB, "", "CPU offload", "* GiB of CPU offload"},
+	{Store + ".gib", "", "the shared store", "a shared store of * GiB"},
+	{Store + ".gib_per_gpu", "", "the shared store", "a shared store of * GiB per GPU"},
+	{Store + ".gbps", "", "the store's speed", "store reads at * GB/s"},
+	{Store + ".total_gbps", "", "the store's speed", "store reads at * GB/s in all"},
+	{"cluster.global_router.mode", "", "bucket router", "buckets by *"},
+	{"cluster.scaling.policy", "", "scaling", "scaled by the * policy"},
+	{"arrival.speedup", "", "load", "* × the recorded load"},
+	{"arrival.scale", "", "load", "* × the users"},
+	{"arrival.rate", "", "load", "* arrivals/s"},
+	{"arrival.users", "", "load", "* users"},
+	{"arrival.concurrency", "", "load", "* concurrent tasks"},
+	{"sla.ttft_ms", "", "SLO", "a TTFT SLO of * ms"},
+	{"sla.itl_ms", "", "SLO", "a TPOT SLO of * ms"},
+	{"sla.e2e_ms", "", "SLO", "an E2E SLO of * ms"},
+	{"limits.requests", "", "the number of requests", "at most * requests"},
+	{"targets", "", "their servers", "*"},
+	{"reprise", "", "the version of Reprise", ""},
 }
 
-// Lookup returns the flag and display names of a key; most keys have none. It takes a key that applies to all pools,
+// Lookup returns the display names of a key; most keys have none. It takes a key that applies to all pools,
 // with or without the prefix "cluster.", which [Split] removes.
 func Lookup(key string) Setting {
 	i := slices.IndexFunc(settings, func(s Setting) bool {

@@ -149,11 +149,7 @@ func (d *diagnoser) deployableChanges(candidates []candidate) (list []*Change) {
 		var flags []string
 		for _, s := range settings {
 			change.Settings = append(change.Settings, s.key+"="+s.value)
-			if flag := tunable.Lookup(s.key).Flag; flag != "" {
-				flags = append(flags, "--"+flag+" "+s.value)
-			} else {
-				flags = append(flags, "--set "+s.key+"="+s.value)
-			}
+			flags = append(flags, tunable.Setter(s.key)+s.value)
 		}
 		change.Flags = strings.Join(flags, " ")
 

@@ -1,6 +1,8 @@
 package serverinfo
 
 import (
+	"cmp"
+
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
@@ -47,9 +49,4 @@ func ReadReport(page, model gjson.Result) Report {
 type Difference struct{ Key, Reported, Described string }
 
 // Name returns the flag of the key, or else the key.
-func (d Difference) Name() string {
-	if s := tunable.Lookup(d.Key); s.Flag != "" && s.Key == d.Key {
-		return "--" + s.Flag
-	}
-	return d.Key
-}
+func (d Difference) Name() string { return cmp.Or(tunable.FleetFlag(d.Key), d.Key) }

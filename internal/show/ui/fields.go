@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -22,7 +23,7 @@ type formField struct {
 	pattern         *regexp.Regexp // what a typed value must match; nil for a number
 
 	configKey    string // the key that it sets, if any
-	flag         string // without its dashes; "" to pass the value with --set
+	keylessFlag  string // the flag of a field that has no key, without its dashes
 	flagSuffix   string // follows the flag's value
 	inGiB        bool   // the field is in GiB, but the key takes bytes
 	altConfigKey string // a second key for the same setting
@@ -46,7 +47,6 @@ var modelField = formField{
 	label:     "Model",
 	example:   "llama-3.1-70b",
 	configKey: "latency.model_name",
-	flag:      "model",
 }
 
 // The fields of synthetic traffic, which apply if there is no log.
@@ -58,7 +58,6 @@ var (
 		example:   "1000",
 		required:  true,
 		configKey: "trace.input",
-		flag:      "input",
 		help:      "The mean length of a prompt, with the conversation so far",
 	}
 	outputField = formField{
@@ -68,7 +67,6 @@ var (
 		example:   "200",
 		required:  true,
 		configKey: "trace.output",
-		flag:      "output",
 		help:      "The mean length of an answer",
 	}
 	spreadField = formField{name: "spread", label: "Lengths vary", configKey: "trace.spread", allowsAnyNumber: true,
@@ -86,7 +84,6 @@ var (
 		label:     "System prompt",
 		unit:      "tokens",
 		configKey: "trace.shared_prefix",
-		flag:      "shared-prefix",
 		help:      "The part of the prompt with which all requests begin",
 	}
 	cachedField = formField{
@@ -94,7 +91,6 @@ var (
 		label:      "Earlier turns",
 		unit:       "% of prompt",
 		configKey:  "trace.cached",
-		flag:       "cached",
 		flagSuffix: "%",
 		help:       "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it",
 	}
@@ -119,7 +115,6 @@ var (
 			name:      "images",
 			label:     "Images per request",
 			configKey: "trace.images",
-			flag:      "images",
 			help:      "The images of a request, besides its prompt",
 		},
 		{
@@ -128,7 +123,6 @@ var (
 			unit:      "px",
 			pattern:   imageSizePattern,
 			configKey: "trace.image_size",
-			flag:      "image-size",
 			help:      "Pixels such as 1280x720, or tokens",
 		},
 	}
@@ -148,7 +142,6 @@ var (
 		name:            "bursts",
 		label:           "Requests arrive",
 		configKey:       "arrival.cv",
-		flag:            "cv",
 		allowsAnyNumber: true,
 		help:            "The gaps between requests have a coefficient of variation of 1 at random (a Poisson process), 2 in bursts, and 6 in big bursts",
 		options: []menuOption{
@@ -171,7 +164,6 @@ var (
 		example:   "10000",
 		required:  true,
 		configKey: "limits.requests",
-		flag:      "limit",
 	}
 	copiesField = formField{
 		name:      "copies",
@@ -180,7 +172,6 @@ var (
 		example:   "1",
 		required:  true,
 		configKey: "arrival.scale",
-		flag:      "scale",
 	}
 )
 
@@ -189,7 +180,6 @@ var matchField = formField{
 	label:     "Labels",
 	pattern:   regexp.MustCompile(`^[{ ]*\w+ *[=!].*$`),
 	configKey: "trace.match",
-	flag:      "match",
 	help:      `The labels of one service, such as model_name="chat"`,
 }
 
@@ -211,7 +201,6 @@ func columnField(column, label string) formField {
 		label:      label,
 		columnRole: column,
 		configKey:  "trace.column." + column,
-		flag:       "column",
 		options:    []menuOption{{text: "by its name"}},
 	}
 }
@@ -256,7 +245,6 @@ var (
 		example:    "95",
 		required:   true,
 		configKey:  "sla.attain",
-		flag:       "attain",
 		flagSuffix: "%",
 		options: []menuOption{
 			{value: "50", text: "half of the requests"},
@@ -269,13 +257,12 @@ var (
 
 // The fields of a setup. Their names in the form begin with its letter, as in a.gpu.
 var (
-	gpuField = formField{name: "gpu", label: "GPU", example: "h100-sxm", configKey: "latency.gpu", flag: "gpu"}
+	gpuField = formField{name: "gpu", label: "GPU", example: "h100-sxm", configKey: "latency.gpu"}
 	tpField  = formField{
 		name:      "tp",
 		label:     "Tensor parallel",
 		example:   "4",
 		configKey: "engine.tensor_parallel_size",
-		flag:      "tp",
 		options:   plainOptions("", "1", "2", "3", "4", "6", "8", "16", "32", "64"),
 		help:      "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs. If you leave it empty, the setup gets the smallest layout that holds your requests",
 	}
@@ -284,7 +271,6 @@ var (
 		label:     "Replicas",
 		example:   "1",
 		configKey: "cluster.num_instances",
-		flag:      "instances",
 		help:      "Copies of the server, each on its own GPUs",
 	}
 	priceField = formField{
@@ -292,14 +278,12 @@ var (
 		label:     "$/GPU-hour",
 		example:   "2.50",
 		configKey: "cluster.usd_per_gpu_hour",
-		flag:      "price",
 		help:      "What you pay for one GPU; the first value is only an example",
 	}
 	engineField = formField{
 		name:      "engine",
 		label:     "Engine",
 		configKey: "engine.backend",
-		flag:      "engine",
 		options:   plainOptions(""),
 	}
 	versionField = formField{
@@ -387,16 +371,15 @@ var (
 		name:      "router",
 		label:     "Router",
 		configKey: "cluster.router.mode",
-		flag:      "router",
 		options:   plainOptions(""),
 		help:      "How a request finds its replica",
 	}
 	workloadField = formField{
-		name:    "workload",
-		label:   "Server in the files",
-		pattern: regexp.MustCompile(`^\w[\w./-]*$`),
-		flag:    "workload",
-		help:    "The name of a service or workload, if the files hold several",
+		name:        "workload",
+		label:       "Server in the files",
+		pattern:     regexp.MustCompile(`^\w[\w./-]*$`),
+		keylessFlag: "workload",
+		help:        "The name of a service or workload, if the files hold several",
 	}
 
 	mainFields = []formField{
@@ -409,7 +392,7 @@ var (
 	setupFields  = slices.Concat([]formField{gpuField}, mainFields, moreFields, []formField{routerField, workloadField})
 
 	// launchLineField never comes from a URL: it may hold API keys, and it names folders that the program reads.
-	launchLineField = formField{name: "line", label: "Launch line", flag: "server-command"}
+	launchLineField = formField{name: "line", label: "Launch line", keylessFlag: "server-command"}
 	// useFormModelField makes a setup serve the model in modelField in place of the one that its launch line or files
 	// name, which may be a local path.
 	useFormModelField = formField{name: "rename", label: "It serves the model named under “Model”"}
@@ -431,15 +414,23 @@ func (f formField) forSetup(letter string) formField {
 	return f
 }
 
+// flag returns the field's flag without its dashes, or "" if its value is passed with --set.
+func (f formField) flag() string {
+	if flag := tunable.FlagFor(strings.TrimSuffix(f.configKey, "."+f.columnRole)); flag.ReplacesSet() {
+		return flag.Name
+	}
+	return f.keylessFlag
+}
+
 // formatArg joins the field's flag and a value in one argument, so that the value cannot become a flag of its own.
 func (f formField) formatArg(value string) string {
 	if f.inGiB {
 		value = strconv.FormatFloat(toNumber(value)*(1<<30), 'f', 0, 64)
 	}
-	if f.flag == "" {
+	if f.flag() == "" {
 		return "--set=" + f.configKey + "=" + value
 	}
-	return "--" + f.flag + "=" + human.Join("=", f.columnRole, value) + f.flagSuffix
+	return "--" + f.flag() + "=" + human.Join("=", f.columnRole, value) + f.flagSuffix
 }
 
 // displayValue converts a configuration value to the unit or spelling that the field uses.
@@ -464,11 +455,13 @@ func (f formField) setsKey(key string) bool {
 // hasFlag reports whether flag, written with its dashes, is the field's flag. It is false for the column fields, which
 // share one flag.
 func (f formField) hasFlag(flag string) bool {
-	return f.flag != "" && flag == "--"+f.flag && f.columnRole == ""
+	return f.flag() != "" && flag == "--"+f.flag() && f.columnRole == ""
 }
 
 // isEngineFlag reports whether the engines have the field's flag too.
-func (f formField) isEngineFlag() bool { return f.flag == tpField.flag || f.flag == modelField.flag }
+func (f formField) isEngineFlag() bool {
+	return f.flag() == tpField.flag() || f.flag() == modelField.flag()
+}
 
 func (f formField) quotedLabel() string { return "“" + f.label + "”" }
 

@@ -37,7 +37,7 @@ func (v formValues) namedFields(setupLetter string) fieldsByName {
 		fields[f.configKey] = f
 		fields[f.altConfigKey] = f
 		if !f.isEngineFlag() || !v.describesServer(setupLetter) {
-			fields[human.Join(" ", "--"+f.flag, f.columnRole)] = f
+			fields[human.Join(" ", "--"+f.flag(), f.columnRole)] = f
 		}
 	}
 	return fields

@@ -148,7 +148,7 @@ func (c command) displayArgs() []string {
 		value = shell.Quote(value)
 
 		// The program got the launch line on standard input. Show the line itself only if its secrets can be removed.
-		if flag == "--"+launchLineField.flag {
+		if flag == "--"+launchLineField.flag() {
 			value = "- < launch-line.txt"
 			if line, ok := servercmd.WithoutSecrets(c.launchLine); ok {
 				value = shell.Quote(line)

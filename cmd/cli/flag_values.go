@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace/sheet"
+)
+
+// assignmentsOf converts a value of a flag, or of its axis in --vary, to the assignments for which it is short.
+// An error refers to the flag as [usererr.This].
+func assignmentsOf(row tunable.Flag, text string) ([]config.Short, error) {
+	value, err := keyValueOf(row, text)
+	if err != nil {
+		return nil, err
+	}
+
+	flag := "--" + row.Name
+	assignment := config.Short{Flag: flag, Set: row.Key + "=" + value}
+	switch row.Kind {
+	case tunable.TasksOrTime, tunable.SLO: // these replace their whole section
+		return []config.Short{{Flag: flag, Set: row.Key + "=null"}, assignment}, nil
+	case tunable.FittedFile:
+		return []config.Short{{Flag: flag, Set: "latency.model=fitted"}, assignment}, nil
+	}
+	return []config.Short{assignment}, nil
+}
+
+// keyValueOf converts the value of a flag to the YAML of its key.
+func keyValueOf(row tunable.Flag, text string) (string, error) {
+	switch row.Kind {
+	case tunable.Text, tunable.FittedFile:
+		return strconv.Quote(text), nil
+	case tunable.Time, tunable.TimeOrSeconds:
+		return timeInKeyUnit(row, text)
+	case tunable.TasksOrTime:
+		if taskCount, err := strconv.Atoi(text); err == nil {
+			return fmt.Sprintf("{tasks: %d}", taskCount), nil
+		}
+		seconds, err := timeInKeyUnit(row, text)
+		return "{seconds: " + seconds + "}", err
+	case tunable.Column:
+		return columnSection(text)
+	case tunable.SLO:
+		return sloSection(text)
+	}
+	return text, nil
+}
+
+func timeInKeyUnit(row tunable.Flag, text string) (string, error) {
+	duration, err := parseDuration(text, row.Kind == tunable.TimeOrSeconds)
+	if err != nil {
+		return "", err
+	}
+	if duration < 0 {
+		return "", usererr.Invalid(usererr.This, duration, "at least 0s")
+	}
+
+	value := duration.Seconds()
+	if row.Unit() == "ms" {
+		value = durationMs(duration)
+	}
+	return strconv.FormatFloat(value, 'f', -1, 64), nil
+}
+
+// columnSection converts THING=FIELD to the section trace.column. It passes on a text that is such a section already.
+func columnSection(text string) (string, error) {
+	if strings.HasPrefix(text, "{") || !strings.Contains(text, "=") {
+		return text, nil
+	}
+
+	columns := columnFlag{new(sheet.Columns)}
+	err := columns.Set(text)
+	return columns.String(), err
+}
+
+// sloSection converts a value of --slo to the section sla.
+func sloSection(text string) (string, error) {
+	var cmd cobra.Command
+	var slo *metrics.SLA
+	addSLO(&cmd, &slo)
+	if err := cmd.Flag("slo").Value.Set(text); err != nil {
+		return "", err
+	}
+
+	section, err := json.Marshal(slo)
+	return string(section), err
+}
