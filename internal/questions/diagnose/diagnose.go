@@ -107,7 +107,11 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	d.Findings.Join(storedRun.Summary.Findings...)
 	d.setAdviceFlags()
 
-	if err := d.findCause(ctx); err != nil {
+	examine := d.findCause
+	if !storedRun.HasSLO() {
+		examine = d.describeTime
+	}
+	if err := examine(ctx); err != nil {
 		return nil, err
 	}
 
@@ -132,7 +136,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 
 // setVerdict decides whether the run meets an SLO that the user gave, and puts the reason at the start of d.Text.
 func (d *diagnoser) setVerdict() {
-	if s := d.options.setupRun; d.run.Assumed() || (s != nil && !s.hasSLO) {
+	if s := d.options.setupRun; !d.run.HasSLO() || (s != nil && !s.hasSLO) {
 		return
 	}
 
@@ -179,14 +183,11 @@ func (d *diagnoser) preferSameGPUs() {
 }
 
 // setAdviceFlags builds the flags for the advised commands. They repeat what the run's folder does not hold: the target
-// and the trace that the caller gave, or the assumed bound on TTFT if there was no target.
+// and the trace that the caller gave.
 func (d *diagnoser) setAdviceFlags() {
 	opts := &d.options
 	for _, targets := range opts.SLO {
 		d.inputFlags += " --slo " + shell.Quote(targets)
-	}
-	if d.run.Assumed() && d.Target.TTFTMs != nil && *d.Target.TTFTMs < math.MaxFloat64 {
-		d.inputFlags += fmt.Sprintf(" --slo 'ttft<=%.3fms'", math.Ceil(1000**d.Target.TTFTMs)/1000)
 	}
 	for _, path := range opts.Trace {
 		d.inputFlags += " --trace " + shell.Quote(path)
@@ -244,13 +245,34 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 	return nil
 }
 
+// describeTime fills in the explanation of a run without an SLO.
+func (d *diagnoser) describeTime(ctx context.Context) error {
+	played, err := d.restoreRun(ctx)
+	if err != nil {
+		return err
+	}
+	if err := d.findRepeats(&played); err != nil {
+		return err
+	}
+	d.Explanation = d.run.DescribeTime()
+
+	// The notes so far are about causes and changes, which only an SLO brings.
+	d.Notes = nil
+	if played.Trace == nil && !d.run.Live() {
+		d.addNote("Without the trace, prefixes that missed the cache count as new prompt tokens.")
+	}
+	d.addVerdictNotes()
+	d.addNote("To judge these times, add an SLO such as --slo 'ttft<=1s,tpot<=50ms'.")
+	return nil
+}
+
 // addVerdictNotes notes what limits the diagnosis: missing times, a log's lack of settings, or an interrupted run.
 func (d *diagnoser) addVerdictNotes() {
-	if n := d.run.Unjudged(); n > 0 && !d.run.Assumed() {
+	if n := d.run.Unjudged(); n > 0 {
 		d.addNote("The log lacks a time that the SLO limits for %s, so that part of the SLO is not judged there.",
 			human.Plural(n, "request"))
 	}
-	if d.run.Logged() {
+	if d.run.Logged() && d.run.HasSLO() {
 		d.addNote("A log shows no settings, so no change was tried. For that, describe the servers with --gpu and --server-command.")
 	}
 	if d.run.Info.Interrupted {
@@ -293,6 +315,9 @@ func (d *diagnoser) loadConfig() {
 
 	// Clear the run's SLO first, so that none of its limits is merged into the new one.
 	target, _ := json.Marshal(d.Target) // its bounds are finite
+	if !d.run.HasSLO() {
+		target = []byte("null")
+	}
 	sources := config.Sources{
 		File:      filepath.Join(d.runDir, rundir.InfoFile),
 		Trace:     d.options.Trace,

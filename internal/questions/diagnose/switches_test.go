@@ -8,7 +8,7 @@ import (
 
 // The run has ten requests.
 func TestChangesAreTriedUpToTheMostCalls(t *testing.T) {
-	dir, _ := tinyRun(t)
+	dir, _ := tinyRun(t, "sla.ttft_ms=14")
 	for most, want := range map[int64]bool{9: false, 10: true} {
 		d, err := Run(t.Context(), dir, Options{MostCalls: most})
 		expect.NoError(t, err)

@@ -71,11 +71,17 @@ func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {
 	expect.Same(t, "a folder is no trace", len(findFileIn("run", filepath.Dir(dir))), 0)
 }
 
-func TestAnAssumedTargetIsSpelledOutForTheNextCommand(t *testing.T) {
+func TestChangesAreSimulatedOnlyForAnSLO(t *testing.T) {
 	dir, _ := tinyRun(t)
-	d, err := Run(t.Context(), dir, Options{MostCalls: 10})
+
+	d, err := Run(t.Context(), dir, Options{})
 	must(t, err)
-	expect.Same(t, "flags", d.inputFlags+d.attainFlag, fmt.Sprintf(" --slo 'ttft<=%.3fms'", *d.Target.TTFTMs))
+	expect.Equal(t, "cause", d.Cause, nil)
+	expect.Equal(t, "simulations", d.Simulations, 0)
+	expect.Near(t, "mean TTFT", d.TTFT.MeanMs, 1.5*5.5)
+
+	d, err = Run(t.Context(), dir, Options{Target: &metrics.SLA{TTFTMs: new(14.0)}})
+	must(t, err)
 	expect.Same(t, "each miss alone, the run and its changes", d.Simulations, 2+len(d.Changes)+len(d.Pairs))
 }
 

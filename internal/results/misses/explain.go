@@ -48,11 +48,11 @@ type Reason struct {
 	holdsOverall bool // see [diagnosis.holdsOverall]
 }
 
-// Latencies returns the latencies whose bounds were missed.
+// Latencies returns the breakdowns to print. With an SLO, these are the latencies whose bounds were missed.
 func (e *Explanation) Latencies() []*Latency {
 	return slices.DeleteFunc(
 		[]*Latency{e.Makespan, e.TTFT, e.TPOT, e.E2E},
-		func(l *Latency) bool { return l == nil || l.Missed == 0 },
+		func(l *Latency) bool { return l == nil || l.numAveraged == 0 || l.isOnlyInJSON },
 	)
 }
 

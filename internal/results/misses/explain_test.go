@@ -162,14 +162,9 @@ func TestAnExplanationCountsLostCallsAndTheLowestClass(t *testing.T) {
 	expect.Same(t, "has", fmt.Sprint(x.Has(Lost), x.Has(Load), r.AnyMissed(), len(x.Latencies()), x.E2E == nil), "true false true 1 true")
 	expect.Says(t, "lines", x.TTFT.Lines(), "TTFT above 1 s: 3 requests, 1,400 ms on average")
 
-	r.targetIsAssumed, r.assumedTargetName = true, "p99 of TTFT"
 	x.Causes[0].holdsOverall = false
-	expect.Says(t, "assumed", r.explanationText(x), "were lost or took longer than the run's p99 of TTFT, 60 % of them because")
-	x.Lost = 0
-	expect.Says(t, "none lost", r.explanationText(x), "requests took longer")
+	expect.Says(t, "no main cause", r.explanationText(x), "missed the SLO, 60 % of them because")
 	x.Missed = 0
-	expect.Says(t, "none slow", r.explanationText(x), "has no SLO")
-	r.targetIsAssumed = false
 	expect.Says(t, "none missed", r.explanationText(x), "None of 10 requests missed")
 	r.numUnchecked = 1
 	expect.Says(t, "not all judged", r.explanationText(x), "is known to have missed")

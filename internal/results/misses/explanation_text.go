@@ -11,34 +11,26 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
+const nothingMeasured = "The run measured no request."
+
 // explanationText says how many missed, and adds a sentence for each cause.
 func (r *Run) explanationText(result *Explanation) string {
 	measured := human.Counted(result.Measured, human.Task(result.Judged == "calls"))
 	switch {
 	case result.Measured == 0:
-		return "The run measured no request."
-	case result.Missed == 0 && r.targetIsAssumed:
-		return fmt.Sprintf("The run has no SLO, and none of its %s took longer than its %s.",
-			measured, r.assumedTargetName)
+		return nothingMeasured
 	case result.Missed == 0 && r.numUnchecked > 0:
 		return fmt.Sprintf("None of %s is known to have missed the SLO.", measured)
 	case result.Missed == 0:
 		return fmt.Sprintf("None of %s missed the SLO.", measured)
 	}
 
-	outcome := "missed the SLO"
-	if r.targetIsAssumed && result.Lost == 0 {
-		outcome = "took longer than the run's " + r.assumedTargetName
-	} else if r.targetIsAssumed {
-		outcome = "were lost or took longer than the run's " + r.assumedTargetName
-	}
-
 	first, extent := result.Causes[0], "mostly"
 	if !first.holdsOverall && len(result.Causes) > 1 {
 		extent = percent(first.Share) + " of them"
 	}
-	text := fmt.Sprintf("%s of %s %s, %s because %s.",
-		human.Count(float64(result.Missed)), measured, outcome, extent, first.Text)
+	text := fmt.Sprintf("%s of %s missed the SLO, %s because %s.",
+		human.Count(float64(result.Missed)), measured, extent, first.Text)
 	for i, further := range result.Causes[1:] {
 		text += fmt.Sprintf(" A %s cause, for %s of them, is that %s.",
 			[maxCauses - 1]string{"second", "third"}[i], percent(further.Share), further.Text)

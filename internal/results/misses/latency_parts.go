@@ -213,14 +213,17 @@ func (c *Call) partsWithRepeatedPrefill() *partTimes {
 	return &t
 }
 
-// Latency is the breakdown of one latency, averaged over the calls or tasks that missed its bound.
+// Latency is the breakdown of one latency, averaged over the calls or tasks that missed its bound. Without an SLO,
+// it is averaged over all that were measured.
 type Latency struct {
 	Missed int64   `json:"missed"`
 	MeanMs float64 `json:"mean_ms"`
 	Parts  Parts   `json:"parts"` // their sum is MeanMs
 
-	heading string // such as "TTFT above 2 s"
-	unit    string // request or task
+	numAveraged  int64
+	isOnlyInJSON bool
+	heading      string // such as "TTFT above 2 s"
+	unit         string // request or task
 }
 
 // Part is the mean time of one part of a latency. Words is the sentence that describes the part to the user.
@@ -229,7 +232,7 @@ type Part struct {
 	Ms         float64
 }
 
-// Parts lists the parts that took time, the longest first. In JSON it is an object of times.
+// Parts lists the parts of a latency. In JSON it is an object of times.
 type Parts []Part
 
 // MarshalJSON implements [json.Marshaler].
@@ -279,24 +282,34 @@ var boundNames = [numBounds]string{"TTFT", "TPOT", "E2E"}
 
 // latencyBreakdown returns the mean parts of a latency, over the calls that missed its bound.
 func (r *Run) latencyBreakdown(b latencyBound) *Latency {
-	latency := &Latency{unit: "request"}
-	var sum partTimes
+	latency := r.meanLatency(b, func(c *Call) bool { return c.missedBounds[b] })
+	latency.Missed = latency.numAveraged
+
 	var limits []float64
 	for _, c := range r.calls {
-		if !c.missedBounds[b] {
-			continue
+		if c.missedBounds[b] {
+			limits = lists.AppendMissing(limits, c.limitMs(b))
 		}
-		latency.Missed++
-		callParts := c.partsWithRepeatedPrefill().partsOf(b, c.numTokenGaps())
-		sum.add(&callParts, partRouting, partCount, 1)
-		limits = lists.AppendMissing(limits, c.limitMs(b))
 	}
-
-	latency.Parts, latency.MeanMs = sum.meanParts(latency.Missed)
 	latency.heading = boundNames[b] + " above the SLO of their class"
 	if len(limits) == 1 {
 		latency.heading = boundNames[b] + " above " + formatLimit(limits[0])
 	}
+	return latency
+}
+
+// meanLatency returns the mean parts of a latency, over the calls that isIncluded accepts.
+func (r *Run) meanLatency(b latencyBound, isIncluded func(*Call) bool) *Latency {
+	latency := &Latency{heading: boundNames[b], unit: "request"}
+	var sum partTimes
+	for _, c := range r.calls {
+		if isIncluded(c) {
+			latency.numAveraged++
+			callParts := c.partsWithRepeatedPrefill().partsOf(b, c.numTokenGaps())
+			sum.add(&callParts, partRouting, partCount, 1)
+		}
+	}
+	latency.Parts, latency.MeanMs = sum.meanParts(latency.numAveraged)
 
 	// A live server does not separate the time of other requests' prompts.
 	for i, p := range latency.Parts {
@@ -310,13 +323,13 @@ func (r *Run) latencyBreakdown(b latencyBound) *Latency {
 	return latency
 }
 
-// Lines returns a heading and a line for each part that is not negligible, or nil if there was no miss.
+// Lines returns a heading and a line for each part that is not negligible, or nil if nothing was averaged.
 func (l *Latency) Lines() []string {
-	if l == nil || l.Missed == 0 {
+	if l == nil || l.numAveraged == 0 {
 		return nil
 	}
 	heading := fmt.Sprintf("%s: %s, %s on average",
-		l.heading, human.Counted(l.Missed, l.unit), inUnitOf(l.MeanMs, l.MeanMs))
+		l.heading, human.Counted(l.numAveraged, l.unit), inUnitOf(l.MeanMs, l.MeanMs))
 	return append([]string{heading}, l.Parts.lines(l.MeanMs)...)
 }
 

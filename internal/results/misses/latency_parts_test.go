@@ -98,15 +98,6 @@ func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 	}
 }
 
-func TestWithoutAnSLOTheTailOfTheRunIsTheTarget(t *testing.T) {
-	for want, d := range map[string]metrics.Distribution{
-		"8 p99 of X": {Median: 5, P99: 8, Max: 9}, "5 p50 of X": {Median: 5, P99: 9, Max: 9}, "9 p99 of X": {Median: 9, P99: 9, Max: 9}, "7 p99 of X": {P99: 7, Max: 7},
-	} {
-		ms, name := tailOf(d, "X")
-		expect.Same(t, d, fmt.Sprint(*ms, " ", name), want)
-	}
-}
-
 func TestWaitsBeforeTheSubmissionAreNotRouting(t *testing.T) {
 	r := record(1500, 0, 500)
 	r.Images = &metrics.Images{QueueMs: 300, HostMs: 100}

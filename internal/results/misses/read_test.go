@@ -36,24 +36,25 @@ func stored(t *testing.T, info rundir.Info, s metrics.Summary, rows ...metrics.R
 	return draft.Dir()
 }
 
-func TestTheTargetIsTheCallersOrTheRunsOrItsTail(t *testing.T) {
-	tail := metrics.Distribution{Median: 100, P99: 350, Max: 400}
-	own := &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(250.0)}}
+func TestTheTargetIsTheCallersOrTheRuns(t *testing.T) {
+	withSLO := metrics.Summary{Goodput: &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(250.0)}}}
 	for name, c := range map[string]struct {
 		given   *metrics.SLA
 		summary metrics.Summary
 		missed  int64
-		tail    string
+		hasSLO  bool
 	}{
-		"the caller's": {&metrics.SLA{TTFTMs: new(150.0)}, metrics.Summary{Goodput: own}, 3, ""},
-		"the run's":    {nil, metrics.Summary{Goodput: own}, 2, ""},
-		"TTFT":         {nil, metrics.Summary{Latencies: metrics.Latencies{TTFT: tail, E2E: tail}}, 1, "p99 of TTFT"},
-		"E2E":          {nil, metrics.Summary{Latencies: metrics.Latencies{E2E: tail}}, 4, "p99 of E2E"},
-		"no times":     {nil, metrics.Summary{}, 0, "p99 of TTFT"},
+		"the caller's": {given: &metrics.SLA{TTFTMs: new(150.0)}, summary: withSLO, missed: 3, hasSLO: true},
+		"the run's":    {summary: withSLO, missed: 2, hasSLO: true},
+		"none":         {},
 	} {
-		r, err := Read(stored(t, rundir.Info{}, c.summary, row(100, 500), row(200, 500), row(300, 500), row(400, 500)), c.given)
+		dir := stored(t, rundir.Info{}, c.summary, row(100, 500), row(200, 500), row(300, 500), row(400, 500))
+
+		r, err := Read(dir, c.given)
+
 		expect.NoError(t, err)
-		expect.Same(t, name, fmt.Sprintln(r.countCalls(), r.Assumed(), r.assumedTargetName), fmt.Sprintln(missCounts{total: 4, numMissed: c.missed}, c.tail != "", c.tail))
+		expect.Same(t, name, r.countCalls(), missCounts{total: 4, numMissed: c.missed})
+		expect.Equal(t, name, r.HasSLO(), c.hasSLO)
 	}
 }
 

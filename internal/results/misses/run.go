@@ -58,6 +58,7 @@ type Call struct {
 	reservedFirstMs                float64 // its wait for a decode rank's blocks before the prefill
 	policyDelayMs                  float64 // the delay that a policy program added, including tokenization
 	partsMs                        partTimes
+	hasFirstToken, hasLastToken    bool // whether their times are known
 
 	isMeasured, lostInstance bool
 	slo                      *metrics.SLA
@@ -80,18 +81,16 @@ func (c *Call) handedOff() bool       { return c.prefillRank != c.decodeRank }
 // Run is a run folder, checked against a target.
 type Run struct {
 	*rundir.Run
-	// Target is the caller's SLO, or else the run's. If neither has one, a target is assumed: the bound is the run's
-	// own tail TTFT (see [tailOf]), or its tail E2E if no TTFT was measured.
+	// Target is the caller's SLO, or else the run's. It has no bounds if neither has one.
 	Target *metrics.SLA
 
-	targetIsAssumed   bool    // nobody gave a target
-	assumedTargetName string  // name of the percentile that serves as an assumed target
-	calls             []*Call // in order of arrival
-	numUnchecked      int
-	fleet             fleet
-	faults            []faultPeriod
-	tasks             *taskOutcomes  // nil unless tasks have bounds
-	strain            metrics.Strain // how the fleet coped under Target, even an assumed one
+	hasNoSLO     bool
+	calls        []*Call // in order of arrival
+	numUnchecked int
+	fleet        fleet
+	faults       []faultPeriod
+	tasks        *taskOutcomes  // nil unless tasks have bounds
+	strain       metrics.Strain // how the fleet coped under Target
 }
 
 // Read loads a run. target may be nil.
@@ -106,15 +105,8 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 		r.Target = &g.SLA
 	}
 	if r.Target == nil {
-		r.targetIsAssumed = true
-		r.Target = &metrics.SLA{TTFTMs: new(math.MaxFloat64)}
-		r.assumedTargetName = "p99 of TTFT"
-		if times := &stored.Summary.Latencies; times.TTFT.P99 > 0 {
-			r.Target.TTFTMs, r.assumedTargetName = tailOf(times.TTFT, "TTFT")
-		} else if times.E2E.P99 > 0 {
-			r.Target.TTFTMs = nil
-			r.Target.E2EMs, r.assumedTargetName = tailOf(times.E2E, "E2E")
-		}
+		r.hasNoSLO = true
+		r.Target = &metrics.SLA{}
 	}
 
 	var queues metrics.Queues
@@ -122,32 +114,18 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 		return nil, err
 	}
 
-	// The stored summary assessed the queues under the run's own SLO, so reassess them under any other target. An
-	// assumed target affects only the strain, while the caller's target also changes the summary.
-	underTarget := r.Summary
-	if target != nil || r.targetIsAssumed {
-		queues.Restate(&underTarget)
-	}
-	r.strain = underTarget.Strain()
+	// The stored summary assessed the queues under the run's own SLO, so reassess them under any other target.
 	if target != nil {
-		r.Summary = underTarget
+		queues.Restate(&r.Summary)
 	}
+	r.strain = r.Summary.Strain()
 
 	r.faults, err = readFaults(dir)
 	return r, err
 }
 
-// tailOf returns the p99 with its name, or the median if the p99 is the maximum, as it is among few requests.
-func tailOf(d metrics.Distribution, name string) (*float64, string) {
-	if d.P99 >= d.Max && d.Median > 0 && d.Median < d.Max {
-		return &d.Median, "p50 of " + name
-	}
-	return &d.P99, "p99 of " + name
-}
-
-// Assumed reports whether Target was derived from the run's latencies,
-// because neither the caller nor the run had an SLO.
-func (r *Run) Assumed() bool { return r.targetIsAssumed }
+// HasSLO reports whether the caller or the run had an SLO.
+func (r *Run) HasSLO() bool { return !r.hasNoSLO }
 
 // Live reports whether the run was measured on servers.
 func (r *Run) Live() bool { return r.Info.Kind == rundir.KindLive }
@@ -206,7 +184,7 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		c.checkSLO(&row, &window)
 
 		// A log's row with neither a first nor a last token has no latency to check.
-		c.isMeasured = c.isMeasured && !(r.Logged() && math.IsNaN(row.FirstMs) && math.IsNaN(row.LastMs))
+		c.isMeasured = c.isMeasured && !(r.Logged() && !c.hasFirstToken && !c.hasLastToken)
 		r.calls = append(r.calls, c)
 	}
 }
@@ -249,6 +227,9 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		partsMs:      splitLatency(row),
 		lostInstance: row.Loss != nil,
 		Images:       row.Images,
+
+		hasFirstToken: !math.IsNaN(row.FirstMs),
+		hasLastToken:  !math.IsNaN(row.LastMs),
 	}
 
 	// A log has no times between the arrival and the first token.

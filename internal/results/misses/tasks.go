@@ -128,9 +128,10 @@ func (r *Run) makespanBreakdown() *Latency {
 	}
 
 	l := &Latency{
-		Missed:  int64(len(seen)),
-		heading: "Task time above " + strings.Join(limitTexts, " or "),
-		unit:    "task",
+		Missed:      int64(len(seen)),
+		numAveraged: int64(len(seen)),
+		heading:     "Task time above " + strings.Join(limitTexts, " or "),
+		unit:        "task",
 	}
 	l.Parts, l.MeanMs = sum.meanParts(l.Missed)
 	return l

@@ -1,0 +1,92 @@
+package misses
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// DescribeTime takes the place of [Run.Explain] for a run without an SLO. Some requests of every run are its slowest,
+// so it names no cause. It says where the time of all measured calls and tasks went.
+func (r *Run) DescribeTime() *Explanation {
+	counts := r.countCalls()
+	result := &Explanation{
+		Causes:   []Reason{},
+		Evidence: map[Cause]float64{},
+		Judged:   "calls",
+		Measured: counts.total,
+		Lost:     counts.numLost,
+		TTFT:     r.meanLatency(boundTTFT, func(c *Call) bool { return c.isMeasured && c.hasFirstToken }),
+		TPOT:     r.meanLatency(boundTPOT, func(c *Call) bool { return c.isMeasured && c.hasTPOT() }),
+		E2E:      r.meanLatency(boundE2E, func(c *Call) bool { return c.isMeasured && c.hasLastToken }),
+		Makespan: r.meanTaskTime(),
+	}
+	result.E2E.isOnlyInJSON = true // its parts are those of the TTFT and the TPOT
+
+	result.Text = human.Join(" ",
+		"The run has no SLO, so this only shows where its time went.",
+		r.lossSentence(counts),
+		taskTimeSentence(result.Makespan),
+		requestTimeSentence(result.E2E, result.TTFT))
+	if counts.total == 0 {
+		result.Text = nothingMeasured
+	}
+	return result
+}
+
+func (c *Call) hasTPOT() bool { return c.hasFirstToken && c.hasLastToken && c.Output > 1 }
+
+// meanTaskTime divides the mean task time between the model, tools and waits. It returns nil if the run timed no
+// task, or if its tasks are only single calls.
+func (r *Run) meanTaskTime() *Latency {
+	tasks := r.Summary.Tasks
+	if tasks == nil || !(tasks.Makespan.Mean > 0) {
+		return nil
+	}
+	if tasks.Calls <= tasks.Measured && tasks.InTools.Mean == 0 {
+		return nil
+	}
+
+	return &Latency{
+		MeanMs: tasks.Makespan.Mean,
+		Parts: Parts{
+			{Key: "model", Words: "A call to the model was in flight.", Ms: tasks.InModel.Mean},
+			{Key: partNames[partTools].key, Words: "Only tools ran.", Ms: tasks.InTools.Mean},
+			{Key: partNames[partPauses].key, Words: "They waited, as in think time.", Ms: tasks.Waiting.Mean},
+		},
+		numAveraged: tasks.Measured,
+		heading:     "Task time",
+		unit:        "task",
+	}
+}
+
+func (r *Run) lossSentence(counts missCounts) string {
+	if counts.numLost == 0 {
+		return ""
+	}
+	diag := diagnosis{Run: r, missCounts: counts}
+	return fmt.Sprintf("It lost %s of %s: %s.",
+		human.Count(float64(counts.numLost)), human.Counted(counts.total, "request"), diag.whyLost())
+}
+
+// taskTimeSentence puts the result of [Run.meanTaskTime] into words.
+func taskTimeSentence(taskTime *Latency) string {
+	if taskTime == nil {
+		return ""
+	}
+	percentOf := func(part int) string { return percent(taskTime.Parts[part].Ms / taskTime.MeanMs) }
+	return fmt.Sprintf("A task took %s on average: %s in the model, %s in tools and %s waiting.",
+		human.Duration(taskTime.MeanMs), percentOf(0), percentOf(1), percentOf(2))
+}
+
+func requestTimeSentence(e2e, ttft *Latency) string {
+	if e2e.MeanMs == 0 {
+		return ""
+	}
+
+	text := "A request took " + human.Duration(e2e.MeanMs) + " on average"
+	if ttft.numAveraged == e2e.numAveraged {
+		text += ", " + percent(ttft.MeanMs/e2e.MeanMs) + " of it before the first token"
+	}
+	return text + "."
+}

@@ -1,0 +1,56 @@
+package misses
+
+import (
+	"math"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+func TestWithoutAnSLOAllRequestsAreAveragedAndNoneIsBlamed(t *testing.T) {
+	oneToken := row(300, 300)
+	oneToken.OutputTokens = 1
+	run, err := Read(stored(t, rundir.Info{}, metrics.Summary{}, row(100, 300), row(200, 600), oneToken), nil)
+	expect.NoError(t, err)
+
+	result := run.DescribeTime()
+
+	expect.Equal(t, "cause", result.Cause, nil)
+	expect.Equal(t, "missed", result.Missed+result.TTFT.Missed, 0)
+	expect.Says(t, "text", result.Text, "A request took 400 ms on average, 50 % of it before the first token.")
+	expect.Says(t, "TTFT", result.TTFT.Lines(), "TTFT: 3 requests, 200 ms on average")
+	expect.Says(t, "TPOT", result.TPOT.Lines(), "TPOT: 2 requests, 150 ms on average")
+	expect.Equal(t, "tables", len(result.Latencies()), 2)
+}
+
+func TestWithoutAnSLOALogShowsItsLossesAndOnlyTheTimesThatItHas(t *testing.T) {
+	failed := row(1, 2)
+	failed.Status = metrics.Failed
+	summary := metrics.Summary{Accounting: metrics.Accounting{Offered: 2, Completed: 1}}
+	run, err := Read(stored(t, rundir.Info{Kind: rundir.KindLive}, summary, row(math.NaN(), 300), failed), nil)
+	expect.NoError(t, err)
+
+	result := run.DescribeTime()
+
+	expect.Says(t, "text", result.Text, "It lost 1 of 2 requests*A request took 300 ms on average.")
+	expect.Equal(t, "tables", len(result.Latencies()), 0)
+}
+
+func TestAnAgentsTimeDividesBetweenTheModelToolsAndWaits(t *testing.T) {
+	run := newRun()
+	run.Summary.Tasks = &metrics.TaskSummary{
+		Measured: 2,
+		Calls:    6,
+		Makespan: metrics.Distribution{Mean: 800},
+		InModel:  metrics.Distribution{Mean: 240},
+		InTools:  metrics.Distribution{Mean: 480},
+		Waiting:  metrics.Distribution{Mean: 80},
+	}
+
+	taskTime := run.meanTaskTime()
+
+	expect.Says(t, "text", taskTimeSentence(taskTime), "800 ms on average: 30 % in the model, 60 % in tools and 10 % waiting")
+	expect.Says(t, "lines", taskTime.Lines(), "Task time: 2 tasks*480 ms  Only tools ran.")
+}
