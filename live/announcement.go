@@ -49,9 +49,12 @@ func (r *Replay) noteTrace(report trace.Report) {
 // noteWeakerForcing adds the notes on why the servers force less than the trace allows. Most servers force only lengths,
 // so one line sums up that case.
 func (r *Replay) noteWeakerForcing(notes []string) {
-	if r.modes[0].Level() == force.Lengths {
+	switch mode := r.modes[0].Mode; {
+	case mode.Level() == force.Lengths:
 		r.noteDetails("only lengths are forced; --tokens exact forces tokens, or says how to", notes...)
-	} else {
+	case mode.Level() == force.Texts && force.StyleOf(mode).Endpoint.IsChat(): // a finding gives the reason
+		r.noteDetails("", notes...)
+	default:
 		r.addNotes(notes...)
 	}
 }

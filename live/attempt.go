@@ -10,6 +10,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/live/internal/answers"
+	"github.com/reprise-sim/reprise/live/internal/promptjson"
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -27,6 +29,9 @@ type activeCall struct {
 	release     *callRelease
 	payload     *payload
 	targetIndex int32 // index of the target that the router chose
+
+	quotes    []answers.Quote // the parts of the prompt that repeat earlier answers
+	ownAnswer *answers.Answer // nil unless later prompts may repeat it
 
 	decision            *routing.Decision // nil if decisions are not logged
 	extraFields         []dialect.Member  // JSON fields to add to the encoded body, which depend on the routing
@@ -67,6 +72,14 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 		},
 	}
 
+	if call.ownAnswer != nil {
+		request.Output = call.ownAnswer.Receive
+	}
+	var earlierAnswers []promptjson.Replacement
+	if call.quotes != nil {
+		earlierAnswers = l.answers.Take(call.quotes)
+	}
+
 	go func() {
 		<-call.payload.ready
 		if call.payload.err != nil {
@@ -76,7 +89,8 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 			return
 		}
 
-		request.Body, request.Most = call.payload.bodies[call.targetIndex], force.Most(mode, call.payload.call)
+		request.Body = call.payload.bodyFor(call.targetIndex, earlierAnswers)
+		request.Most = force.Most(mode, call.payload.call)
 		for _, member := range call.extraFields {
 			request.Body = member.AddTo(request.Body)
 		}
@@ -178,44 +192,4 @@ func headerSafeID(id string) string {
 		return name
 	}
 	return fmt.Sprintf("%s-%016x", name[:min(len(name), maxLen)], token.Identity(id))
-}
-
-// saltOf returns the cache salt that isolates a call's prefixes (vLLM 0.32).
-func (l *eventLoop) saltOf(t *trace.Task) string {
-	switch l.CacheSalt {
-	case SaltTask:
-		return joinSalt(l.saltPrefix, strconv.Itoa(l.repetition), t.ID)
-	case SaltRun:
-		return joinSalt(l.saltPrefix, strconv.Itoa(l.repetition))
-	}
-	return ""
-}
-
-// saltUse is a cache salt on one server.
-type saltUse struct {
-	target int32
-	salt   string
-}
-
-// imitateSalt imitates cache salts on llama.cpp, which has none. The first call of each salt on such a server gets a
-// request field (Endpoint.Cold) that makes the call read nothing from the cache.
-func (l *eventLoop) imitateSalt(call *activeCall) {
-	cold := force.StyleOf(call.payload.modes[call.targetIndex]).Endpoint.Cold
-	if cold == nil || l.CacheSalt == SaltNone {
-		return
-	}
-	if use := (saltUse{call.targetIndex, l.saltOf(call.Task)}); !l.usedSalts[use] {
-		l.usedSalts[use] = true
-		call.extraFields = append(call.extraFields, *cold)
-	}
-}
-
-// joinSalt joins parts into a cache salt. It hashes salts that vLLM 0.32 would reject: those longer
-// than 128 characters or with forbidden characters.
-func joinSalt(parts ...string) string {
-	joined := strings.Join(parts, ":")
-	if len(joined) > 128 || strings.ContainsAny(joined, "@/\\\x00") {
-		return fmt.Sprintf("%016x", token.Identity(joined))
-	}
-	return joined
 }

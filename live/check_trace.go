@@ -10,7 +10,9 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/live/internal/answers"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/token"
@@ -68,11 +70,6 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 			"Tools without a command take their recorded time: %s; name a --tool-command to execute them.",
 			strings.Join(toolsWithoutCommand, ", "))
 	}
-	if n := r.scan.numIsolatedTasks; n > 0 {
-		r.addFinding("isolated_prefixes",
-			"%d of %d tasks begin like an earlier one but cannot reuse its cached prefix, as each has its own cache salt; to give all tasks the same salt, add --cache-salt run.",
-			n, r.trace.Report().Tasks)
-	}
 
 	if err := r.checkRefusedCalls(); err != nil {
 		return err
@@ -124,6 +121,9 @@ func (s *traceScan) addRefusal(id string, refusal *force.Refusal) {
 // scanTrace checks the trace against the limits known so far.
 func (r *Replay) scanTrace(ctx context.Context) (err error) {
 	r.filler = force.NewFiller(r.limits.Vocabulary)
+	if r.resumedWork.HasFixedPrompts() {
+		r.filler = r.filler.RepeatingBlocks()
+	}
 	r.scan, err = scanTasks(ctx, r.trace, &r.settings, r.modes[0], r.limits, r.forcers)
 	return err
 }
@@ -164,8 +164,12 @@ type traceScan struct {
 	samples               []*promptSample // prompts with which to check the tokenizer
 	tokenizerErr          error           // a mismatch of the tokenizers, if any
 
+	hasRecordedPrompts bool           // a prompt has recorded ids
+	repeatsOutputs     bool           // a prompt repeats an output that is not forced
+	outputs            *answers.Store // the outputs before the first such prompt
+
 	taskByFirstBlock map[token.Key]string // first prompt block → task id
-	numIsolatedTasks int                  // tasks that begin like an earlier task, but whose own salt prevents the cache hit
+	numIsolatedTasks int                  // tasks that begin like an earlier task, so that a salt of their own would cost a cache hit
 }
 
 // scanTasks validates every call that the run can reach within s.Limits.
@@ -182,6 +186,7 @@ func scanTasks(
 		taskByFirstBlock:      map[token.Key]string{},
 	}
 
+	mayIsolateTasks := s.CacheSalt == SaltTask || (s.CacheSalt == Auto && !t.Report().Independent)
 	err := workload.EachInReach(t, s.Arrival, s.Limits, func(task *trace.Task, reached []bool) error {
 		if err := workload.CheckTask(task, s.Arrival); err != nil {
 			return err
@@ -195,13 +200,16 @@ func scanTasks(
 				if err := scan.checkCall(ctx, modes, n, limits, forcers); err != nil {
 					return err
 				}
+				if modes.Of(n).Level() < force.Tokens {
+					scan.addUnforcedCall(task, n, s.CacheSalt)
+				}
 			case trace.Tool:
 				scan.tools[n.Name] = true
 			case trace.Think:
 			}
 		}
 
-		if s.CacheSalt == SaltTask { // otherwise shared prefixes hit the cache
+		if mayIsolateTasks { // otherwise shared prefixes hit the cache
 			scan.addFirstBlocks(task)
 		}
 		return ctx.Err()
@@ -266,6 +274,7 @@ func (s *traceScan) checkCall(
 	}
 
 	s.numCalls++
+	s.hasRecordedPrompts = s.hasRecordedPrompts || (s.maxTokenID >= 0 && hasRecordedIDs(node.Input))
 	if modes.Of(node) != modes.Mode { // the call lacks token ids, and gets the fallback mode
 		s.numLengthOnly++
 	}
@@ -277,6 +286,10 @@ func (s *traceScan) checkCall(
 		}
 	}
 	return nil
+}
+
+func hasRecordedIDs(prompt *token.Seq) bool {
+	return slices.ContainsFunc(tasks.Pieces(nil, prompt, 0), func(l token.Leaf) bool { return l.Tokens != nil })
 }
 
 // otherModelNote warns that the trace was recorded from a different model.

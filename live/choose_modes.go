@@ -62,7 +62,7 @@ func (s *Settings) chooseModes(servers []*probe.Capabilities, header trace.Heade
 	case header.Depth < trace.Tokens && s.Tokens == TokensExact:
 		lacksIDs := usererr.New("%s needs a trace with token ids, but this one has only %s",
 			usererr.This.To(TokensExact), header.Depth).
-			Remedy("Use %s, or make ids from a recording's text with --tokenizer DIR.", usererr.This.To(TokensLength))
+			Remedy("Remove %s, or make ids from a recording's text with --tokenizer DIR.", usererr.This.To(TokensExact))
 		return modeChoice{}, invalid.Setting("tokens", TokensExact, lacksIDs)
 	case header.Depth < trace.Tokens:
 		maxLevel = force.Lengths

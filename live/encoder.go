@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/live/internal/promptjson"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -81,15 +82,29 @@ func (e *bodyEncoder) begin(ref nodeRef) *payload {
 
 // encode writes a body for each target, since the router chooses one only when the call is due.
 func (p *payload) encode() {
-	const bytesPerID = 7 // including the comma
 	for i, m := range p.modes {
 		if first := slices.Index(p.modes, m); first < i {
 			p.bodies = append(p.bodies, p.bodies[first])
 		} else {
-			size := 1000 + bytesPerID*(len(p.call.Prompt)+len(p.call.Output))
-			p.bodies = append(p.bodies, m.Append(make([]byte, 0, size), p.call))
+			p.bodies = append(p.bodies, encodeBody(m, p.call))
 		}
 	}
+}
+
+func encodeBody(m force.Mode, call *force.Call) []byte {
+	const bytesPerID = 7 // including the comma
+	size := 1000 + bytesPerID*(len(call.Prompt)+len(call.Output))
+	return m.Append(make([]byte, 0, size), call)
+}
+
+// bodyFor returns the body for a target, with earlier answers in its prompt. Both are encoded already.
+func (p *payload) bodyFor(target int32, earlierAnswers []promptjson.Replacement) []byte {
+	if earlierAnswers == nil {
+		return p.bodies[target]
+	}
+	call := *p.call
+	call.Encoded = new(call.Encoded.Replace(earlierAnswers))
+	return encodeBody(p.modes[target], &call)
 }
 
 // take removes and returns the payload of a call that is due.

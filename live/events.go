@@ -123,7 +123,9 @@ func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcom
 	}
 
 	if cached, known := answer.Usage.Cached(); known {
-		outcome.WarmTokens = int64(l.sentPrefixes.unexplainedTokens(payload.prefixes, len(payload.call.Prompt), cached))
+		if call.quotes == nil { // the prefixes lack the servers' answers, and a first turn shows a warm cache as well
+			outcome.WarmTokens = int64(l.sentPrefixes.unexplainedTokens(payload.prefixes, len(payload.call.Prompt), cached))
+		}
 		outcome.CachedPositions = min(int(cached), len(payload.call.Prompt), experts.Positions(call.node))
 	}
 

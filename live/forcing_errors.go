@@ -69,11 +69,11 @@ func (s *Settings) noModeError(servers []*probe.Capabilities, level force.Level,
 	switch {
 	case s.Experts == ExpertsExact: // experts need every token
 	case works(force.Lengths) || works(force.Texts):
-		err = err.Remedy("To replay on the server as it is, force only the output lengths: --tokens length")
+		err = err.Remedy("To replay on the server as it is, and force only the output lengths, remove --tokens exact.")
 	case works(force.Floating):
 		err = err.Remedy("To replay on the server as it is, let the model choose the output lengths: --tokens none")
 	default:
-		err = err.Remedy("Check that the server answers POST /v1/completions for this model.")
+		err = err.Remedy("Check that the server answers POST /v1/completions or /v1/chat/completions for this model.")
 	}
 	return &Unable{err}
 }

@@ -12,10 +12,10 @@ import (
 
 func TestOnlyAWeakerForcingThatWorksIsOffered(t *testing.T) {
 	for workingMode, want := range map[string]string{
-		force.Length: "--tokens length",
-		force.Text:   "--tokens length",
+		force.Length: "remove --tokens exact.",
+		force.Text:   "remove --tokens exact.",
 		force.None:   "--tokens none",
-		"":           "POST /v1/completions for this model.",
+		"":           "/v1/chat/completions for this model.",
 	} {
 		server := &probe.Capabilities{URL: "http://server"}
 		for _, m := range force.Modes() {

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/live/internal/answers"
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -31,7 +32,9 @@ type eventLoop struct {
 	repetition   int                       // from 1; 0 for the warm-up and for the tasks that run alone
 	refusalByID  map[string]*force.Refusal // calls that cannot be sent as recorded (check_trace.go)
 	routeTables  *routeTables              // nil: experts are not forced
-	saltPrefix   string                    // prefix of every cache salt
+	fieldSalter  salter                    // for the request field
+	idSalter     salter                    // for made-up ids
+	answers      *answers.Store            // nil if prompts are sent as the trace has them
 	foreignIDs   bool                      // the trace's ids come from another tokenizer
 	sentPrefixes sentPrefixes              // the prompts sent so far, to detect a warm cache (warm_cache.go)
 	usedSalts    map[saltUse]bool          // the salts that each server has seen, see [eventLoop.imitateSalt]
@@ -242,7 +245,11 @@ func (l *eventLoop) startCall(released workload.Call) {
 		return
 	}
 
-	call.payload = l.encoder.take(nodeRef{released.Task, released.Node})
+	ref := nodeRef{released.Task, released.Node}
+	call.payload = l.encoder.take(ref)
+	if l.reusesAnswersIn(call.payload) {
+		call.quotes, call.ownAnswer = l.answers.Release(l.idSalter.saltOf(ref), node)
+	}
 	l.route(call)
 }
 
@@ -259,6 +266,10 @@ func (l *eventLoop) refusalOf(n *trace.Node) *force.Refusal {
 // endCall reports a call's outcome to the router, the collector and the driver.
 func (l *eventLoop) endCall(call *activeCall, answer *wire.Answer) {
 	l.numOpen--
+	if call.ownAnswer != nil {
+		l.answers.End(call.ownAnswer, int(answer.Tokens()))
+	}
+
 	l.targets.endCall(call, answer)
 	status := l.collector.endCall(call.Task, l.outcomeOf(call, answer))
 	if l.routeTables != nil {

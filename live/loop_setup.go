@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strconv"
 
-	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/live/internal/answers"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
-	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -43,7 +41,6 @@ func (r *Replay) newLoopWith(
 		client:              r.client,
 		clock:               r.clock,
 		repetition:          repetition,
-		saltPrefix:          s.Run + r.folders.saltSuffix,
 		foreignIDs:          r.TokenizerMismatch() != nil,
 		refusalByID:         r.scan.refusalByID,
 		routeTables:         r.routeTables,
@@ -52,6 +49,10 @@ func (r *Replay) newLoopWith(
 		heldCalls:           map[int32]*activeCall{},
 		usedSalts:           map[saltUse]bool{},
 		programSetsPriority: r.prioritizes(),
+	}
+	loop.fieldSalter, loop.idSalter = r.newSalters(s.Run, repetition)
+	if r.reusesAnswers {
+		loop.answers = answers.NewStore(r.sendsText(), maxAnswerBytes)
 	}
 	if loop.reportProgress == nil {
 		loop.reportProgress = func(Progress) {}
@@ -121,11 +122,12 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 		Model:    r.servers[0].Model,
 		N:        int(node.OutputTokens),
 		Sampling: sampling,
-		Salt:     r.saltOfCall(l, ref),
+		Salt:     l.fieldSalter.saltOf(ref),
 		Stream:   l.Stream,
 		MadeUp:   !force.Known(node.Input),
 	}
-	call.Prompt = r.filler.Append(make([]uint32, 0, node.InputTokens), node)
+	filler := r.filler.Salted(l.idSalter.saltOf(ref))
+	call.Prompt = filler.Append(make([]uint32, 0, node.InputTokens), node)
 	if force.Known(node.Output) {
 		call.Output = force.IDs(node.Output)
 	}
@@ -134,6 +136,9 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 	}
 	if r.limits.FoldIDs { // replace the ids outside the server's vocabulary
 		r.filler.Fold(call.Prompt, r.limits.Vocabulary)
+	}
+	if l.reusesAnswersIn(payload) {
+		call.Encoded = force.StyleOf(payload.modes[0]).EncodePrompt(call)
 	}
 
 	payload.call = call
@@ -154,15 +159,4 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 		call.Routes = l.routeTables.tableName(l.repetition, node)
 	}
 	return err
-}
-
-// saltOfCall returns the cache salt to send. With SaltRun, calls that were recorded with different salts, such as the
-// calls of two tenants, get different salts here too. A recorded salt may be a secret, so only its hash is sent.
-func (r *Replay) saltOfCall(l *eventLoop, ref nodeRef) string {
-	runSalt := l.saltOf(ref.task)
-	recordedSalt := tasks.CacheSalt(&ref.task.Nodes[ref.node])
-	if recordedSalt == "" || l.CacheSalt != SaltRun || r.resumedWork.IsLegacy() {
-		return runSalt
-	}
-	return joinSalt(l.saltPrefix, strconv.Itoa(l.repetition), strconv.FormatUint(token.Identity(recordedSalt), 16))
 }

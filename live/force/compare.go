@@ -58,7 +58,8 @@ func (m styledMode) compareTokens(c *Call, a *wire.Answer) []Difference {
 // firstMismatch returns the first index within both slices at which they differ, or −1.
 func (m styledMode) firstMismatch(want []uint32, got []int32) int {
 	for i := range min(len(want), len(got)) {
-		omitted := m.Forcer != nil && got[i] < 0 // llama.cpp streams no id that ends inside a character
+		// llama.cpp streams no id that ends inside a character, which the last of a forced output never does.
+		omitted := m.Forcer != nil && got[i] < 0 && i < len(want)-1
 		if !omitted && int64(want[i]) != int64(got[i]) {
 			return i
 		}

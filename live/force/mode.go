@@ -3,6 +3,7 @@ package force
 import (
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/live/internal/promptjson"
 	"github.com/reprise-sim/reprise/live/wire"
 )
 
@@ -56,6 +57,8 @@ type Call struct {
 	// MadeUp is set if the prompt's ids are synthetic rather than recorded. Experts asks the server to return the
 	// experts that it used, even if Routes forces none.
 	MadeUp, Experts bool
+	// Encoded, if set, is sent in place of Prompt. It comes from [Style.EncodePrompt].
+	Encoded *promptjson.Tokens
 }
 
 // Most returns the maximum number of output tokens of a call. That is the recorded output length, or, if m forces
@@ -74,8 +77,7 @@ const (
 	Native = "native"
 	// Plugin passes the output to Reprise's plug-in in the server, which does the same.
 	Plugin = "plugin"
-	// Length forces only the output length, as other load generators do. Later prompts still contain the
-	// recorded output, so they miss the cached tokens that the server generated.
+	// Length forces only the output length, as other load generators do.
 	Length = "length"
 	// Text is Length for a server that takes no token ids.
 	Text = "text"

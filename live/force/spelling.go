@@ -3,6 +3,7 @@ package force
 import (
 	"strings"
 
+	"github.com/reprise-sim/reprise/live/internal/promptjson"
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
@@ -45,14 +46,23 @@ func Decoded(m *tokenize.Model) *Spelling {
 	return s
 }
 
-func (s *Spelling) promptText(c *Call) string {
-	text := make([]byte, 0, 5*len(c.Prompt))
-	for _, id := range c.Prompt {
-		if s.tokenizer != nil && !c.MadeUp && int(id) < s.tokenizer.Vocabulary() {
-			text = s.tokenizer.AppendPiece(text, id)
-		} else {
-			text = append(text, s.words[mix64(uint64(id))%uint64(len(s.words))]...)
+// EncodePrompt encodes a call's prompt as ids or as text. A chat message leaves room for the template by losing its
+// last tokens, because its first ones decide which prompts share a prefix.
+func (s Style) EncodePrompt(c *Call) *promptjson.Tokens {
+	numTokens := max(len(c.Prompt)-s.Endpoint.TemplateTokens, min(1, len(c.Prompt)))
+	tokens := promptjson.New(numTokens)
+
+	var piece []byte
+	for _, id := range c.Prompt[:numTokens] {
+		switch spelling := s.Text; {
+		case spelling == nil:
+			tokens.AddID(id)
+		case spelling.tokenizer != nil && !c.MadeUp && int(id) < spelling.tokenizer.Vocabulary():
+			piece = spelling.tokenizer.AppendPiece(piece[:0], id)
+			tokens.AddText(string(piece))
+		default:
+			tokens.AddText(spelling.words[mix64(uint64(id))%uint64(len(spelling.words))])
 		}
 	}
-	return string(text)
+	return &tokens
 }

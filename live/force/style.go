@@ -100,11 +100,7 @@ func (w *requestWriter) write(dst []byte) []byte {
 	endpoint := w.Endpoint
 
 	body.addString("model", call.Model)
-	if w.Text != nil {
-		body.addString(endpoint.Prompt, w.Text.promptText(call))
-	} else {
-		body.addIDs(endpoint.Prompt, call.Prompt)
-	}
+	w.writePrompt(&body)
 
 	for _, option := range endpoint.Options {
 		w.writeOptional(&body, option.Name, option.Value)
@@ -134,6 +130,28 @@ func (w *requestWriter) write(dst []byte) []byte {
 	return body.end()
 }
 
+func (w *requestWriter) writePrompt(body *jsonObject) {
+	prompt := w.call.Encoded
+	if prompt == nil && w.Text == nil { // ids need no copy on their way into the body
+		body.addIDs(w.Endpoint.Prompt, w.call.Prompt)
+		return
+	}
+	if prompt == nil {
+		prompt = w.EncodePrompt(w.call)
+	}
+
+	body.addKey(w.Endpoint.Prompt)
+	switch {
+	case w.Endpoint.IsChat():
+		body.text = append(body.text, `[{"role":"user","content":`...)
+		body.text = append(prompt.AppendString(body.text), "}]"...)
+	case w.Text != nil:
+		body.text = prompt.AppendString(body.text)
+	default:
+		body.text = prompt.AppendList(body.text)
+	}
+}
+
 // nameOf returns a parameter's name at the endpoint, or "" if it is not sent there.
 func (w *requestWriter) nameOf(parameter string) string {
 	if name, renamed := w.Endpoint.Renamed[parameter]; renamed {
@@ -150,6 +168,10 @@ func (w *requestWriter) writeOptional(o *jsonObject, field, value string) {
 	if equivalent, ok := w.Endpoint.Values[dialect.Member{Name: field, Value: value}]; ok {
 		value = equivalent
 	}
+	if name == "top_logprobs" { // a chat request needs a switch beside the count
+		o.addBool("logprobs", true)
+	}
+
 	o.addRaw(name, value)
 	w.optionalFields = append(w.optionalFields, field)
 }

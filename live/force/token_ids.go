@@ -54,11 +54,13 @@ func Largest(n *trace.Node) int64 {
 	return largest
 }
 
-// Filler generates ids for traces that only record which tokens are equal. Equal blocks get equal
-// ids wherever they appear, and all other ids are pseudo-random, so a server's prefix cache sees
+// Filler generates ids for traces that only record which tokens are equal. Equal prefixes get equal
+// ids, and all other ids are pseudo-random, so a server's prefix cache sees
 // the sharing that the trace describes.
 type Filler struct {
 	firstID, numIDs uint64 // it generates ids in [firstID, firstID+numIDs)
+	salt            uint64
+	repeatsBlocks   bool
 }
 
 // NewFiller returns a Filler for a vocabulary size (0 if unknown). It avoids both ends of the
@@ -69,7 +71,21 @@ func NewFiller(vocabulary int) Filler {
 		vocabulary = defaultVocabulary
 	}
 	from, to := uint64(min(256, vocabulary/4)), uint64(vocabulary-vocabulary/10)
-	return Filler{from, max(1, to-from)}
+	return Filler{firstID: from, numIDs: max(1, to-from)}
+}
+
+// Salted returns a Filler whose prompts share no prefix with those of another salt. The salt "" changes nothing.
+func (f Filler) Salted(salt string) Filler {
+	if salt != "" {
+		f.salt = token.Identity(salt)
+	}
+	return f
+}
+
+// RepeatingBlocks returns a Filler that gives neighbouring blocks with one id the same tokens, as version 0.11.0 did.
+func (f Filler) RepeatingBlocks() Filler {
+	f.repeatsBlocks = true
+	return f
 }
 
 // Largest returns the largest id that f generates.
@@ -82,22 +98,34 @@ func (f Filler) Append(dst []uint32, n *trace.Node) []uint32 {
 		s = trace.PrivatePrompt(n.ID, int(n.InputTokens))
 	}
 
+	var run blockRun
 	eachLeaf(s, func(l token.Leaf, k int) {
 		switch {
 		case l.Tokens != nil:
 			dst = append(dst, l.Tokens[:k]...)
 		case l.BlockIDs != nil:
-			for j := range k {
-				dst = append(dst, f.syntheticID(l.Scope, l.BlockIDs[j/l.BlockSize], uint64(j%l.BlockSize)))
+			for start := 0; start < k; start += l.BlockSize {
+				id := l.BlockIDs[start/l.BlockSize]
+				if f.repeatsBlocks || id != run.id || l.Scope != run.scope {
+					run = blockRun{scope: l.Scope, id: id}
+				}
+				for range min(l.BlockSize, k-start) {
+					dst = append(dst, f.syntheticID(f.salt+run.scope, run.id, run.numTokens))
+					run.numTokens++
+				}
 			}
 		default:
 			for j := range k {
-				dst = append(dst, f.syntheticID(0, l.Stream, uint64(j)))
+				dst = append(dst, f.syntheticID(f.salt, l.Stream, uint64(j)))
 			}
 		}
 	})
 	return dst
 }
+
+// blockRun is a series of blocks with one id, such as the new part of a log's prompt. Its tokens are numbered across
+// the blocks, because a model would continue a prompt that repeats itself, and a drafter would guess that.
+type blockRun struct{ scope, id, numTokens uint64 }
 
 // Fold replaces ids outside the vocabulary, unless its size is 0 (unknown). Equal ids stay equal,
 // so shared prefixes stay shared.

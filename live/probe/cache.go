@@ -66,3 +66,21 @@ func (p *Prober) probeCache(ctx context.Context, c *Capabilities) {
 func (c *Capabilities) TakesSalt(m force.Mode) bool {
 	return !c.IgnoresSalt && !slices.Contains(force.StyleOf(m).Omitted(), force.SaltField)
 }
+
+// SharesCache sends a new prompt to other servers, and reports whether the server c then has it in its cache.
+func (p *Prober) SharesCache(ctx context.Context, c *Capabilities, others []*Capabilities) bool {
+	if !c.CachedTokens {
+		return false
+	}
+
+	prompt := c.uncachedPrompt()
+	for _, other := range others {
+		otherProber := *p
+		otherProber.URL = other.URL
+		otherProber.measureCacheHit(ctx, other, other.weakestMode(), prompt, "")
+	}
+	pause(ctx, beforeRepeats)
+
+	cached, _ := p.measureCacheHit(ctx, c, c.weakestMode(), prompt, "")
+	return cached >= len(prompt)/4
+}

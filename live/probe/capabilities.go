@@ -32,8 +32,12 @@ type Capabilities struct {
 	Workers int
 	// IgnoresSalt is set if a prompt hit the cache under another salt.
 	IgnoresSalt bool
+	// TakesText is set once [Prober.TryText] has got an answer to a text, even if its length could not be forced.
+	TakesText bool
 
-	hasByteTokens bool // the vocabulary has tokens for single bytes, which forcing by grammar needs
+	mayOfferCompletions bool       // /v1/completions has answered a trial with none of notOfferedStatuses
+	missingList         *pageError // why /v1/models was not read; nil if it was
+	hasByteTokens       bool       // the vocabulary has tokens for single bytes, which forcing by grammar needs
 }
 
 // Smaller returns the smaller of two limits, where 0 means unknown.
@@ -79,6 +83,7 @@ type Way struct {
 	Experts bool // responses include routed experts
 	Repeats bool // every chunk repeats the output so far
 
+	status    int  // of the failure; 0 if there is none
 	isSkipped bool // the mode is only probed on request; its advice is shown only if a replay could use it
 }
 
@@ -131,6 +136,9 @@ func (w *Way) line() string {
 	line := fmt.Sprintf("%-8s ", w.Mode.Name())
 	if w.Works {
 		line += "yes: " + w.Mode.Level().String()
+		if force.StyleOf(w.Mode).Endpoint.IsChat() {
+			line += "; as a chat message"
+		}
 		if !w.Times {
 			line += "; no server timings"
 		}

@@ -20,6 +20,19 @@ import (
 // useAPIServer is the remedy for an address at which another kind of server answers.
 const useAPIServer = "Use the base URL of an OpenAI-compatible server, such as http://localhost:8000, and check its port and path."
 
+// pageError is the error for a server that answers, but not with the page that was asked for.
+type pageError struct {
+	error
+	status int
+}
+
+func (e *pageError) Unwrap() error { return e.error }
+
+// isTemporary reports whether the server is busy or not ready.
+func (e *pageError) isTemporary() bool {
+	return e.status == http.StatusTooManyRequests || e.status >= http.StatusBadGateway
+}
+
 // fetchError explains why a page did not arrive. status is 0 if no response began.
 func (p *Prober) fetchError(err error, status int) error {
 	if status/100 == 3 {

@@ -1,10 +1,8 @@
 package probe
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -55,16 +53,8 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 		none, _ = p.tryMode(ctx, c, none.Mode)
 	}
 	c.Ways = []Way{native, plugin, length, none}
-	if length.Works {
-		return
-	}
-
-	// The server may take no token ids at all, so try text.
-	text := *p.TryText(ctx, c)
-	if none := c.Way(none.Mode); !none.Works {
-		if asText, _ := p.tryMode(ctx, c, force.In(none.Mode, force.StyleOf(text.Mode))); asText.Works {
-			*none = asText
-		}
+	if !length.Works { // the server may take no token ids at all
+		p.TryText(ctx, c)
 	}
 }
 
@@ -156,49 +146,39 @@ func adviceFor(d *dialect.Dialect, modeName string, answer *wire.Answer) string 
 	return ""
 }
 
-// TryText returns the result of sending a prompt as text, which is tried only on demand. It picks the
-// spelling that the server tokenizes closest to one token for each id.
-func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
-	m := mustFindMode(force.Text)
-	if w := c.Way(m); w != nil {
-		return w
-	}
-
-	style := force.StyleOf(c.modeForEndpoint(force.Text, cmp.Or(c.Dialect, dialect.OpenAI).Plain[0]))
-	var best Way
-	minDistance := math.Inf(1)
-	for _, style.Text = range force.Spellings {
-		w, answer := p.tryMode(ctx, c, force.In(m, style))
-		distance := math.MaxFloat64 // relative distance from one token for each id
-		if answer.Usage != nil {
-			distance = math.Abs(math.Log(float64(answer.Usage.PromptTokens) / textTrialTokens))
+// TryForIDs returns the result of a working mode on an endpoint that returns the ids of its answers. If the server has
+// none, it returns the mode's earlier result.
+func (p *Prober) TryForIDs(ctx context.Context, c *Capabilities, m force.Mode) Way {
+	best := *c.Way(m)
+	for _, e := range c.dialect().Plain {
+		if best.IDs || e.Path == m.Path() {
+			continue
 		}
-
-		if best.Mode == nil || (w.Works && distance < minDistance) {
+		if w, _ := p.tryMode(ctx, c, c.modeForEndpoint(m.Name(), e)); w.Works && w.IDs {
 			best = w
-			minDistance = distance
-			style = force.StyleOf(w.Mode)
-		}
-		if !w.Works || distance < 0.1 { // within about 10 % is close enough
-			break
 		}
 	}
-
-	// Ways is ordered by strength, so Text goes before None, which is last.
-	c.Ways = slices.Insert(c.Ways, len(c.Ways)-1, best)
-	return c.Way(m)
+	return best
 }
 
-// textTrialTokens is the number of ids in the prompt of a text trial, enough to tell how the server tokenizes the text.
-const textTrialTokens = 64
+// newModeTrial returns the call with which to try a mode.
+func (p *Prober) newModeTrial(c *Capabilities, m force.Mode) *force.Call {
+	style := force.StyleOf(m)
+	prompt, output := trialPrompt, trialOutput
+	if style.Text != nil {
+		prompt = patternedPrompt(textTrialTokens)
+	}
+	if style.Endpoint.IsChat() {
+		output = make([]uint32, chatTrialOutputTokens)
+	}
+
+	return p.newTrialCall(c.Model, prompt, output)
+}
 
 // tryMode sends a short call in mode m. If the response has fields that only one kind of server sends,
 // that identifies the server.
 func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Way, *wire.Answer) {
-	call := p.newTrialCall(c.Model, trialPrompt, trialOutput)
-	if force.StyleOf(m).Text != nil {
-		call.Prompt = patternedPrompt(textTrialTokens)
-	}
+	call := p.newModeTrial(c, m)
 	call.Experts = true
 
 	var answer *wire.Answer
@@ -211,9 +191,13 @@ func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Wa
 	if c.Dialect == dialect.OpenAI && answer.From != nil {
 		c.Dialect = answer.From
 	}
+	if m.Path() == dialect.Completions.Path && !slices.Contains(notOfferedStatuses, answer.Status) {
+		c.mayOfferCompletions = true
+	}
 
 	way := Way{Mode: m}
 	if answer.Failure != nil {
+		way.status = answer.Failure.Status
 		way.Why = shortenMessage(answer.Failure.Detail)
 		if answer.Failure.Status > 0 {
 			way.Why = fmt.Sprintf("%d: %s", answer.Failure.Status, way.Why)
@@ -250,8 +234,7 @@ func shortenMessage(message string) string {
 // returns m unchanged, with that failure.
 func (p *Prober) negotiateFields(ctx context.Context, m force.Mode, call *force.Call) (force.Mode, *wire.Answer) {
 	answer := p.send(ctx, m, call)
-	if f := answer.Failure; f == nil ||
-		(f.Status != http.StatusBadRequest && f.Status != http.StatusUnprocessableEntity) {
+	if f := answer.Failure; f == nil || !mayRefuseField(f.Status) {
 		return m, answer
 	}
 
@@ -274,9 +257,14 @@ func (p *Prober) negotiateFields(ctx context.Context, m force.Mode, call *force.
 	return force.Without(m, refused...), answer
 }
 
+// mayRefuseField reports whether a server may answer with a status because of one field of the request.
+func mayRefuseField(status int) bool {
+	return status == http.StatusBadRequest || status == http.StatusUnprocessableEntity
+}
+
 // Accepting tries the sampling parameters s on the server, and returns a copy of m that omits the refused ones.
 func (p *Prober) Accepting(ctx context.Context, c *Capabilities, m force.Mode, s *force.Sampling) force.Mode {
-	call := p.newTrialCall(c.Model, trialPrompt, trialOutput)
+	call := p.newModeTrial(c, m)
 	call.Sampling = s
 	m, _ = p.negotiateFields(ctx, m, call)
 	return m

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/wire"
 )
 
@@ -28,12 +30,17 @@ type Prober struct {
 	Workers []*Capabilities
 	// Exact says that the user demands every token. Only then does llama.cpp get a grammar.
 	Exact bool
+	// IgnoresTemplate chooses the spelling of text as version 0.11.0 did, as if the server added no tokens to a prompt.
+	IgnoresTemplate bool
 }
 
 // Ask probes the server. It fails if the server or the model is missing, but not if a forcing
 // mode does not work.
 func (p *Prober) Ask(ctx context.Context) (*Capabilities, error) {
 	c, err := p.Describe(ctx)
+	if page, ok := errors.AsType[*pageError](err); ok && slices.Contains(notOfferedStatuses, page.status) {
+		return nil, usererr.Of(err).Remedy("If the server has no list of its models, name one with --model.")
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -41,6 +48,14 @@ func (p *Prober) Ask(ctx context.Context) (*Capabilities, error) {
 	c.countWorkers(p.fetchPage(ctx, dialect.WorkersPage))
 	c.inheritFromWorkers(p.Workers)
 	p.tryModes(ctx, c)
+
+	// If the list and the calls fail alike, the list's error has the better advice, such as on the API key. But a
+	// call's 404 may be about the model.
+	if list := c.missingList; list != nil && list.status != http.StatusNotFound && c.weakestMode() == nil &&
+		c.Way(mustFindMode(force.None)).status == list.status {
+		return nil, list
+	}
+
 	p.probeCache(ctx, c)
 	return c, ctx.Err()
 }
@@ -103,11 +118,12 @@ func (p *Prober) getJSON(ctx context.Context, path string, into any) error {
 	case err != nil:
 		return p.fetchError(err, status)
 	case status != http.StatusOK:
-		return p.statusError(path, status, text)
+		return &pageError{p.statusError(path, status, text), status}
 	}
 	if err := wire.Decode(text, into); err != nil {
-		return usererr.New("the answer of %s%s is not the JSON of OpenAI's API (%w)", p.URL, path, err).
+		notJSON := usererr.New("the answer of %s%s is not the JSON of OpenAI's API (%w)", p.URL, path, err).
 			Remedy(useAPIServer)
+		return &pageError{notJSON, status}
 	}
 	return nil
 }
@@ -116,13 +132,20 @@ func (p *Prober) getJSON(ctx context.Context, path string, into any) error {
 func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialect.About, err error) {
 	var list struct {
 		Data []struct {
-			ID          string          `json:"id"`
-			MaxModelLen int             `json:"max_model_len"`
-			Owner       string          `json:"owned_by"`
-			Meta        json.RawMessage `json:"meta"`
+			ID            string          `json:"id"`
+			MaxModelLen   int             `json:"max_model_len"`
+			ContextWindow json.RawMessage `json:"context_window"` // Dynamo's name; 0 if unknown
+			Owner         string          `json:"owned_by"`
+			Meta          json.RawMessage `json:"meta"`
 		} `json:"data"`
 	}
-	if err := p.getJSON(ctx, "/v1/models", &list); err != nil {
+	err = p.getJSON(ctx, "/v1/models", &list)
+	if page, ok := errors.AsType[*pageError](err); ok && p.Model != "" && !page.isTemporary() {
+		c.Dialect, c.Model = dialect.OpenAI, p.Model
+		c.missingList = page
+		return about, nil
+	}
+	if err != nil {
 		return about, err
 	}
 
@@ -153,7 +176,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 	entry := list.Data[max(index, 0)]
 	c.Model = entry.ID
 	c.Dialect = dialect.OwnedBy(entry.Owner)
-	about.Context = entry.MaxModelLen
+	about.Context = cmp.Or(entry.MaxModelLen, max(0, int(gjson.ParseBytes(entry.ContextWindow).Int())))
 	c.Dialect.Describe(gjson.ParseBytes(entry.Meta), &about)
 	return about, nil
 }

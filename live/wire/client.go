@@ -115,6 +115,8 @@ type Request struct {
 	Tokens func(n int32, atMs float64)
 	// PromptTokens is the prompt length; 0 if unknown.
 	PromptTokens int
+	// Output, if set, receives the ids and the completion text of each chunk, before Tokens is called.
+	Output func(ids []int32, text string)
 }
 
 // Do sends a request and reads the whole response. If ctx is cancelled, the failure's kind is

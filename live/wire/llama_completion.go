@@ -29,7 +29,8 @@ func (m *message) addCompletion(numEarlierIDs int) error {
 	c.FinishReason = finishReasons[native.stopType]
 	err := c.parseIDs(native.tokens)
 	omitted := native.outputTokens - int64(numEarlierIDs+len(c.TokenIDs))
-	if omitted > 0 && omitted <= maxOmittedIDs && len(c.TokenIDs) > 0 {
+	endsStreamAtLimit := native.stopType == "limit" && numEarlierIDs > 0
+	if omitted > 0 && omitted <= maxOmittedIDs && (len(c.TokenIDs) > 0 || endsStreamAtLimit) {
 		c.TokenIDs = append(slices.Repeat([]int32{-1}, int(omitted)), c.TokenIDs...)
 	}
 	return err

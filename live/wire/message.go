@@ -32,7 +32,8 @@ type message struct {
 type choice struct {
 	Index         int64
 	TokenIDs      []int32
-	HasText       bool // has text, possibly without ids
+	HasText       bool   // has text, possibly without ids
+	Text          string // of a completion
 	FinishReason  string
 	RoutedExperts string
 }
@@ -147,15 +148,37 @@ func (c *choice) parseMember(name string, v gjson.Result) (err error) {
 		return c.parseIDs(v)
 	case "text":
 		c.HasText = c.HasText || v.Str != ""
+		c.Text = v.Str
 	case "delta", "message": // chat API
-		c.HasText = c.HasText || v.Get("content").Str != "" || v.Get("reasoning_content").Str != "" ||
-			len(v.Get("tool_calls").Raw) > len("null")
+		c.HasText = c.HasText || hasChatOutput(v)
 	case "finish_reason":
 		c.FinishReason = v.Str
 	case "routed_experts":
 		c.RoutedExperts = v.Str
 	}
 	return nil
+}
+
+// hasChatOutput reports whether a chat message holds anything that the model wrote. A stream's first delta often has
+// only the role.
+func hasChatOutput(message gjson.Result) bool {
+	for name, v := range message.ForEach {
+		switch name.Str {
+		case "content", "reasoning", "reasoning_content", "refusal", "tool_calls":
+			if v.Str != "" || (v.IsArray() && v.Get("0").Exists()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// completionText returns the text of the message's choices.
+func (m *message) completionText() (text string) {
+	for i := range m.Choices {
+		text += m.Choices[i].Text
+	}
+	return text
 }
 
 func (c *choice) parseIDs(list gjson.Result) (err error) {

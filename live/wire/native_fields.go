@@ -22,8 +22,10 @@ func (a *Answer) addNativeFields(reply *dialect.Reply, hasNoChoices bool, atMs f
 		before := a.nativeCounts.Output
 		*a.nativeCounts = usage.Tokens{Prompt: reply.Prompt, Output: reply.Output, Cached: reply.Cached}
 
-		// The server's output count is cumulative, so its growth is the number of new tokens.
-		if newTokens := reply.Output - max(0, before); hasNoChoices && newTokens > 0 {
+		// The server's output count is cumulative, so its growth is the number of new tokens. llama.cpp counts only
+		// once, after its chunks.
+		holdsTokens := hasNoChoices && reply.From != dialect.LlamaCpp
+		if newTokens := reply.Output - max(0, before); holdsTokens && newTokens > 0 {
 			if err := a.addLastIDs(reply.OutputIDs.Raw, int(newTokens), atMs); err != nil {
 				return &Failure{Kind: metrics.BrokenStream, Status: a.Status, Detail: err.Error()}
 			}

@@ -72,7 +72,8 @@ func (r *responseReader) readNonStreaming(body io.Reader) error {
 // handleMessage adds one JSON object to the answer, and reports new tokens to Request.Tokens.
 func (r *responseReader) handleMessage(text []byte) error {
 	atMs, chunksBefore := r.now(), len(r.answer.Chunks)
-	if err := cmp.Or(r.chunk.parse(text), r.chunk.addCompletion(len(r.answer.IDs))); err != nil {
+	idsBefore := len(r.answer.IDs)
+	if err := cmp.Or(r.chunk.parse(text), r.chunk.addCompletion(idsBefore)); err != nil {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	if f := r.answer.addMessage(&r.chunk, atMs); f != nil {
@@ -90,6 +91,10 @@ func (r *responseReader) handleMessage(text []byte) error {
 			Status: r.answer.Status,
 			Detail: fmt.Sprintf("the output goes on after %d tokens, %d were asked for", n, asked),
 		}
+	}
+
+	if r.request.Output != nil {
+		r.request.Output(r.answer.IDs[idsBefore:], r.chunk.completionText())
 	}
 	if r.request.Tokens != nil {
 		r.request.Tokens(n, atMs)

@@ -16,6 +16,7 @@ import (
 // do the same work even if the defaults have changed since.
 type ResumeState struct {
 	CacheSalt   string
+	PromptSalt  string // see [rundir.Live]
 	ThinkSpread *float64
 	// Legacy marks a folder of version 0.10.0 or earlier. Its runs ignore recorded cache salts, and store no
 	// workload, which is how such a folder is recognized.
@@ -31,7 +32,11 @@ func FindResumeState(dirs ...string) *ResumeState {
 			continue
 		}
 
-		state := &ResumeState{CacheSalt: info.Get("config.cache_salt").Str, Legacy: !info.Get("live.workload").Exists()}
+		state := &ResumeState{
+			CacheSalt:  info.Get("config.cache_salt").Str,
+			PromptSalt: info.Get("live.prompt_salt").Str,
+			Legacy:     !info.Get("live.workload").Exists(),
+		}
 		if spread := info.Get("config.arrival.think_spread"); spread.Exists() {
 			state.ThinkSpread = &spread.Num
 		}
@@ -58,6 +63,10 @@ func readInfo(dir string) gjson.Result {
 
 // IsLegacy reports whether r, which may be nil, belongs to a folder of version 0.10.0 or earlier.
 func (r *ResumeState) IsLegacy() bool { return r != nil && r.Legacy }
+
+// HasFixedPrompts reports whether r, which may be nil, belongs to a folder of version 0.11.0 or earlier. Its prompts
+// depend on neither the cache salt nor the servers' answers.
+func (r *ResumeState) HasFixedPrompts() bool { return r != nil && r.PromptSalt == "" }
 
 // ThinkSpreadFor returns the spread of the think times of users who repeat a trace. requested is the user's setting, or
 // nil. r is nil for a new folder.

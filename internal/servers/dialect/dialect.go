@@ -106,6 +106,8 @@ type Endpoint struct {
 	Detokenize string
 	// Cold replaces a cache salt: a request with this member reads nothing from the cache.
 	Cold *Member
+	// TemplateTokens is what a chat template adds to a message, as a probe has measured it.
+	TemplateTokens int
 }
 
 // Member is a member of a JSON object, with its value as JSON.

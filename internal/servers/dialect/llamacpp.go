@@ -13,6 +13,14 @@ var LlamaCpp = &Dialect{
 	Plain: []*Endpoint{{
 		Path: Completions.Path, Prompt: "prompt", Usage: true, Cold: llamaNoCache,
 		Renamed: map[string]string{"min_tokens": "", "repetition_penalty": "repeat_penalty", "cache_salt": ""},
+	}, { // only this endpoint returns the ids of an answer
+		Path: "/completion", Prompt: "prompt", Options: []Member{{"return_tokens", "true"}}, Cold: llamaNoCache,
+		Renamed: map[string]string{
+			"max_tokens":         "n_predict",
+			"min_tokens":         "",
+			"repetition_penalty": "repeat_penalty",
+			"cache_salt":         "",
+		},
 	}},
 	ByGrammar: &Endpoint{
 		Path: "/completion", Prompt: "prompt", Options: []Member{{"return_tokens", "true"}}, Cold: llamaNoCache,

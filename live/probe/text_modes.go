@@ -1,0 +1,132 @@
+package probe
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/live/wire"
+)
+
+const (
+	// textTrialTokens is the number of ids in the prompt of a text trial, enough to tell how the server tokenizes it.
+	textTrialTokens = 64
+	// chatTrialOutputTokens is the smallest limit of OpenAI's Responses API, to which a gateway may pass a chat on.
+	chatTrialOutputTokens = 16
+)
+
+// notOfferedStatuses are the statuses with which servers and gateways answer a path that they do not offer.
+var notOfferedStatuses = []int{
+	http.StatusBadRequest,
+	http.StatusForbidden,
+	http.StatusNotFound,
+	http.StatusMethodNotAllowed,
+	http.StatusNotImplemented,
+}
+
+// TryText returns the result of sending a prompt as text, which is tried only on demand. It picks the
+// spelling that the server tokenizes closest to one token for each id. A server without completions gets the text as a
+// chat message.
+func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
+	m := mustFindMode(force.Text)
+	if w := c.Way(m); w != nil {
+		return w
+	}
+
+	forced, free := p.tryTextOn(ctx, c, cmp.Or(c.Dialect, dialect.OpenAI).Plain[0])
+	none := c.Way(free.Mode)
+	if !c.mayOfferCompletions {
+		forcedChat, freeChat := p.tryChat(ctx, c)
+		if freeChat.Works {
+			forced, free = forcedChat, freeChat
+		} else if none != nil && !none.Works && none.Why != freeChat.Why {
+			none.Why += "; as a chat, " + freeChat.Why
+			none.status = freeChat.status
+		}
+	}
+
+	c.TakesText = free.Works
+	if free.Works && none != nil && !none.Works {
+		*none = free
+	}
+
+	// Ways is ordered by strength, so Text goes before None, which is last.
+	c.Ways = slices.Insert(c.Ways, len(c.Ways)-1, forced)
+	return c.Way(m)
+}
+
+// tryChat is like tryTextOn for chat completions, whose output limit has several names.
+func (p *Prober) tryChat(ctx context.Context, c *Capabilities) (forced, free Way) {
+	for _, limitName := range dialect.ChatLimits {
+		forced, free = p.tryTextOn(ctx, c, c.dialect().Chat(limitName))
+		if !mayRefuseField(free.status) {
+			break
+		}
+	}
+	return forced, free
+}
+
+// tryTextOn tries text with a forced and with a free output length. If either works, both have its style.
+func (p *Prober) tryTextOn(ctx context.Context, c *Capabilities, e *dialect.Endpoint) (forced, free Way) {
+	forced = p.trySpellings(ctx, c, c.modeForEndpoint(force.Text, e))
+	free = forced
+	free.Mode = force.In(mustFindMode(force.None), force.StyleOf(forced.Mode))
+	if !forced.Works {
+		free = p.trySpellings(ctx, c, free.Mode)
+		forced.Mode = force.In(forced.Mode, force.StyleOf(free.Mode))
+	}
+	return forced, free
+}
+
+// trySpellings tries a mode with each spelling, until one takes about one token for each id. It returns the closest.
+func (p *Prober) trySpellings(ctx context.Context, c *Capabilities, m force.Mode) (best Way) {
+	style := force.StyleOf(m)
+	minDistance := math.Inf(1)
+	templateTokens := 0
+
+	for _, style.Text = range force.Spellings {
+		w, answer := p.tryMode(ctx, c, force.In(m, style))
+		distance := math.MaxFloat64 // relative distance from one token for each id
+		addedTokens := 0
+		if w.Works && answer.Usage != nil {
+			addedTokens = p.measureTemplate(ctx, c, w.Mode, answer.Usage)
+			spelledTokens := int(answer.Usage.PromptTokens) - addedTokens
+			distance = math.Abs(math.Log(float64(spelledTokens) / textTrialTokens))
+		}
+
+		if best.Mode == nil || (w.Works && distance < minDistance) {
+			best = w
+			minDistance = distance
+			templateTokens = addedTokens
+			style = force.StyleOf(w.Mode)
+		}
+		if !w.Works || distance < 0.1 { // within about 10 % is close enough
+			break
+		}
+	}
+
+	if style.Endpoint.IsChat() { // each server has a chat endpoint of its own
+		style.Endpoint.TemplateTokens = templateTokens
+	}
+	return best
+}
+
+// measureTemplate returns the tokens that a server adds to every text, or 0 if its counts do not tell. It sends the
+// text of a trial twice in one prompt, which doubles all tokens but those.
+func (p *Prober) measureTemplate(ctx context.Context, c *Capabilities, m force.Mode, single *wire.Usage) int {
+	if p.IgnoresTemplate {
+		return 0
+	}
+
+	call := p.newModeTrial(c, m)
+	call.Prompt = slices.Repeat(call.Prompt, 2)
+	double := p.send(ctx, m, call).Usage
+	if double == nil || double.PromptTokens <= single.PromptTokens {
+		return 0
+	}
+	return max(0, 2*int(single.PromptTokens)-int(double.PromptTokens))
+}
