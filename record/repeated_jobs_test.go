@@ -134,3 +134,63 @@ func TestAToolMayRunAParallelAgentOfItsJobAgain(t *testing.T) {
 		return "Done."
 	}})
 }
+
+// passageQuestions returns single calls, each with a retrieved passage in its system prompt.
+func passageQuestions(count int) (questions []workflow) {
+	for i := range count {
+		questions = append(questions, func(w *world, _ string) string {
+			dialogue := w.newDialogue(fmt.Sprintf("Depot %d has %d crates.", i, 37*i), "How full is it?")
+			dialogue.ask(step{says: "Half.", takes: time.Second, tokens: i + 1})
+			return "Half."
+		})
+	}
+	return questions
+}
+
+func TestOverEightUniqueSystemPromptsAreABatchOfJobs(t *testing.T) {
+	recordBackToBack(t, passageQuestions(9))
+}
+
+func TestEightUniqueSystemPromptsAreTheStepsOfOneJob(t *testing.T) {
+	recordBackToBack(t, []workflow{func(w *world, prompt string) string {
+		for _, question := range passageQuestions(8) {
+			question(w, prompt)
+		}
+		return ""
+	}})
+}
+
+func TestAToolMayRunTheFirstAgentOfItsJobAgain(t *testing.T) {
+	research := func(jobIndex int) workflow {
+		return func(w *world, _ string) string {
+			firstNumber := jobIndex*callsPerJob + 1
+			rewritten := fmt.Sprintf("Which of the %d depots in the north holds the most crates today?", jobIndex+2)
+			rewriter := w.newDialogue("You help.", fmt.Sprintf("Rewrite question %d.", jobIndex))
+			rewriter.ask(step{says: rewritten, takes: time.Second, tokens: firstNumber})
+
+			researcher := w.newDialogue("You research.", rewritten)
+			ids := researcher.ask(step{uses: []use{{"search", object{}}}, takes: time.Second, tokens: firstNumber + 1})
+
+			judge := w.newDialogue("You help.", fmt.Sprintf("Is page %d relevant?", jobIndex))
+			judge.ask(step{says: "Yes.", takes: time.Second, tokens: firstNumber + 2})
+
+			researcher.results(ids, []string{"A page."})
+			researcher.ask(step{says: "Done.", takes: time.Second, tokens: firstNumber + 3})
+			return "Done."
+		}
+	}
+
+	recordBackToBack(t, []workflow{research(0)})
+	recordBackToBack(t, []workflow{research(0), research(1), research(2)})
+}
+
+func TestAStepThatFansOutToManyAgentsIsNoBatch(t *testing.T) {
+	steps := passageQuestions(12)
+	branches := steps[1:]
+
+	recordBackToBack(t, []workflow{func(w *world, prompt string) string {
+		steps[0](w, prompt)
+		runAll(w, branches, make([]string, len(branches)), false)
+		return ""
+	}})
+}

@@ -28,6 +28,7 @@ func (b *builder) mergeTasksByTiming() {
 		contacts = append(contacts, calls.contactsOf(first)...)
 	}
 	contacts = usualContacts(calls.withBranches(contacts), firstCalls)
+	contacts = calls.withoutBatchContacts(contacts, firstCalls)
 
 	// Find these before any merge, because a step that only timing connects has no inputs either.
 	entryCallsByTree := map[*sessionTree][]*pendingNode{}
@@ -42,7 +43,7 @@ func (b *builder) mergeTasksByTiming() {
 			if earlier.ordinal > later.ordinal {
 				earlier, later = later, earlier
 			}
-			if later.tree.isUnnamed && !repeatsJob(earlier.tree, later.tree, entryCallsByTree[earlier.tree]) {
+			if later.tree.isUnnamed && !c.repeatsJob(earlier.tree, later.tree, entryCallsByTree[earlier.tree]) {
 				b.forest.merge(earlier.tree, later.tree)
 				later.isMergedByTiming = true
 			}
@@ -64,11 +65,16 @@ func (n *pendingNode) isEntryCall() bool {
 
 // repeatsJob reports whether the later task begins with one of the agents with which the earlier task began. Parallel
 // agents start in any order, so the two first calls alone do not tell.
-func repeatsJob(earlier, later *sessionTree, earlierEntryCalls []*pendingNode) bool {
+func (c timingContact) repeatsJob(earlier, later *sessionTree, earlierEntryCalls []*pendingNode) bool {
 	// A job that is still running may use its other agents again, as in a tool.
 	isStillRunning := earlier.calls[len(earlier.calls)-1].ordinal > later.calls[len(later.calls)-1].ordinal
 	if isStillRunning {
 		earlierEntryCalls = earlier.calls[:1]
+	}
+
+	// A conversation inside a wait is another job only if it is like the agent that waited.
+	if isStillRunning && c.otherCall.tree == earlier && c.otherCall.startMs >= lastToEnd(later.calls).endMs {
+		earlierEntryCalls = []*pendingNode{c.otherCall}
 	}
 
 	return slices.ContainsFunc(later.calls, func(call *pendingNode) bool {
@@ -162,11 +168,7 @@ func (t callTimeline) countEndedBy(ms float64) int {
 // usualContacts keeps a task's contacts if most tasks of the same kind have a contact. Tasks are of the same kind if
 // their first calls have the same preamble.
 func usualContacts(contacts []timingContact, firstCalls []*pendingNode) []timingContact {
-	tasksByPreamble := map[preamble]int{}
-	for _, first := range firstCalls {
-		tasksByPreamble[preambleOf(first)]++
-	}
-
+	tasksByPreamble := countByPreamble(firstCalls)
 	kindOf := func(first *pendingNode) preamble {
 		kind := preambleOf(first)
 		if tasksByPreamble[kind] == 1 {
@@ -189,6 +191,14 @@ func usualContacts(contacts []timingContact, firstCalls []*pendingNode) []timing
 		votes[kindOf(first)] += points[first.tree] - abstains
 	}
 	return slices.DeleteFunc(contacts, func(c timingContact) bool { return votes[kindOf(c.firstCall)] <= 0 })
+}
+
+func countByPreamble(calls []*pendingNode) map[preamble]int {
+	counts := map[preamble]int{}
+	for _, call := range calls {
+		counts[preambleOf(call)]++
+	}
+	return counts
 }
 
 // arePeers reports whether two calls look like those of two users of one agent: they have the same model, system prompt
