@@ -59,6 +59,11 @@ func (s *Span) normalize() {
 	// Only the last part of a dotted kind counts, as in the Vercel AI SDK's "ai.streamText.doStream".
 	s.setDefault("gen_ai.operation.name", operationByKind[kind[strings.LastIndexByte(kind, '.')+1:]])
 
+	// LiteLLM names an asynchronous chat after its function (integrations/opentelemetry.py), also if it has no tokens.
+	if s.operation() == "acompletion" {
+		s.attributes.PutStr("gen_ai.operation.name", "chat")
+	}
+
 	if s.stringAttr("openinference.span.kind") != "" {
 		s.setDefault("gen_ai.conversation.id", s.stringAttr("session.id"))
 	}

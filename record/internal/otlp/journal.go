@@ -20,6 +20,9 @@ const digestSalt = 0
 func Journal(t *Telemetry, redacted bool) *journal.Journal {
 	t.attachLogs()
 	allSpans := t.Spans
+	forest := newSpanForest(allSpans)
+	forest.markUnknownCalls(allSpans)
+
 	spans, numUnrelated := sortedGenAISpans(allSpans)
 	out := &journal.Journal{Start: journal.Start{Schema: journal.Schema, Version: journal.Version, Redacted: redacted}}
 	if len(spans) == 0 {
@@ -28,7 +31,7 @@ func Journal(t *Telemetry, redacted bool) *journal.Journal {
 	}
 
 	builder := journalBuilder{
-		spanForest:         newSpanForest(allSpans),
+		spanForest:         forest,
 		originNs:           spans[0].StartNs,
 		redacted:           redacted,
 		journal:            out,
@@ -72,7 +75,7 @@ func sortedGenAISpans(allSpans []Span) (spans []*Span, numUnrelated int) {
 	for i := range allSpans {
 		s := &allSpans[i]
 		switch key := s.Trace + s.ID; {
-		case !s.isCall() && !s.isTool() && !s.isAgent():
+		case !s.isRecorded():
 			numUnrelated++
 		case seen[key] != nil: // exporters write a span twice on a retry, or at its start and its end
 			seen[key].fillFrom(s)

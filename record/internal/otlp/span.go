@@ -122,3 +122,6 @@ func (s *Span) isCall() bool {
 func (s *Span) isTool() bool { return s.operation() == "execute_tool" }
 
 func (s *Span) isAgent() bool { return s.operation() == "invoke_agent" }
+
+// isRecorded reports whether the span is of a kind that a trace holds.
+func (s *Span) isRecorded() bool { return s.isCall() || s.isTool() || s.isAgent() }

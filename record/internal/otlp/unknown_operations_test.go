@@ -1,0 +1,63 @@
+package otlp
+
+import (
+	"testing"
+
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+// countedSpan is an operation with its output tokens.
+type countedSpan struct {
+	operation    string
+	outputTokens int64
+}
+
+// nestedSpans puts each span inside the one before it.
+func nestedSpans(spans []countedSpan) *Telemetry {
+	traces := ptrace.NewTraces()
+	exported := traces.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans()
+	for i, counted := range spans {
+		span := exported.AppendEmpty()
+		span.SetTraceID(pcommon.TraceID{1})
+		span.SetSpanID(pcommon.SpanID{byte(i + 1)})
+		span.SetParentSpanID(pcommon.SpanID{byte(i)})
+		span.SetStartTimestamp(1e9)
+		span.SetEndTimestamp(2e9)
+		span.Attributes().PutStr("gen_ai.operation.name", counted.operation)
+		span.Attributes().PutInt("gen_ai.usage.input_tokens", 100)
+		span.Attributes().PutInt("gen_ai.usage.output_tokens", counted.outputTokens)
+	}
+
+	var telemetry Telemetry
+	telemetry.addSpans(traces)
+	return &telemetry
+}
+
+func TestAnUnknownOperationWithOutputTokensIsACall(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		spans       []countedSpan
+		wantOutputs []int
+	}{
+		{name: "LiteLLM", spans: []countedSpan{{"acompletion", 7}}, wantOutputs: []int{7}},
+		{name: "LiteLLM without output", spans: []countedSpan{{"acompletion", 0}}, wantOutputs: []int{0}},
+		{name: "any other name", spans: []countedSpan{{"aresponses", 7}}, wantOutputs: []int{7}},
+		{name: "no output", spans: []countedSpan{{"aembedding", 0}}},
+		{name: "a known operation", spans: []countedSpan{{"invoke_workflow", 7}}},
+		{name: "a total around a call", spans: []countedSpan{{"cycle", 20}, {"chat", 7}}, wantOutputs: []int{7}},
+		{name: "a total around an agent", spans: []countedSpan{{"graph", 20}, {"invoke_agent", 20}}},
+		{name: "two unknown names", spans: []countedSpan{{"cycle", 20}, {"aresponses", 7}}, wantOutputs: []int{7}},
+	} {
+		var outputs []int
+		for _, entry := range Journal(nestedSpans(c.spans), false).Entries {
+			if entry.Call != nil {
+				outputs = append(outputs, int(entry.Call.Output))
+			}
+		}
+
+		expect.Equal(t, c.name, outputs, c.wantOutputs)
+	}
+}
