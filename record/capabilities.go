@@ -21,9 +21,9 @@ const (
 	// vLLM builds its OpenAPI document on first request, which can take many seconds. The recorder's startup waits at
 	// most maxStartupWait for the document, and a call at most maxCallWait. Both count from the start of the fetch.
 	maxStartupWait, maxCallWait = time.Second, 100 * time.Millisecond
-	// fetchTimeout bounds the fetch. A slower server is treated as having no document.
+	// fetchTimeout bounds each attempt to fetch a page.
 	fetchTimeout = time.Minute
-	// fetchRetryDelay is the pause after a status of 500 or above, as from a server that is not ready.
+	// fetchRetryDelay is the pause after an attempt for which the server was too slow or not ready.
 	fetchRetryDelay = 10 * time.Second
 	// maxPageBytes limits how much of each page of the server is read.
 	maxPageBytes = 16 << 20
@@ -38,6 +38,8 @@ type capabilityCache struct {
 	fetchDone  chan struct{} // closed when the current fetch ends; nil if none is running
 	retryAt    time.Time     // earliest next attempt
 	fetchStart time.Time
+	// hasTimedOut is set once an attempt was too slow. Later attempts continue that fetch, so nothing waits for them.
+	hasTimedOut bool
 }
 
 // capabilities lists the fields that ask for token ids and experts, and the APIs with a render endpoint.
@@ -63,7 +65,7 @@ func (c *capabilityCache) get(ctx context.Context, maxWait time.Duration) capabi
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.value == nil {
-		return capabilities{isLoading: c.fetchDone != nil}
+		return capabilities{isLoading: c.fetchDone != nil || c.hasTimedOut}
 	}
 	return *c.value
 }
@@ -74,7 +76,10 @@ func (c *capabilityCache) startFetch() (done chan struct{}, started time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.value == nil && c.fetchDone == nil && time.Now().After(c.retryAt) {
-		c.fetchDone, c.fetchStart = make(chan struct{}), time.Now()
+		if !c.hasTimedOut {
+			c.fetchStart = time.Now()
+		}
+		c.fetchDone = make(chan struct{})
 		go c.update(c.fetchDone)
 	}
 	return c.fetchDone, c.fetchStart
@@ -95,15 +100,20 @@ func (c *capabilityCache) update(done chan struct{}) {
 	c.value = caps
 	c.fetchDone = nil
 	c.retryAt = retryAt
+	c.hasTimedOut = time.Since(c.fetchStart) >= fetchTimeout
 }
 
-// fetch reads the OpenAPI document. If the server is unreachable or not ready, caps is nil and retryAt is the earliest
-// time for the next attempt.
+// fetch reads the OpenAPI document. If the server is unreachable, slow or not ready, caps is nil and retryAt is the
+// earliest time for the next attempt.
 func (c *capabilityCache) fetch() (caps *capabilities, retryAt time.Time) {
-	switch text, status, err := c.recorder.getPage("/openapi.json"); {
+	text, status, err := c.recorder.getPage("/openapi.json")
+	isCutShort := status == http.StatusOK && text == nil
+	isBusy := status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
+
+	switch {
 	case err != nil && !errors.Is(err, context.DeadlineExceeded):
 		return nil, retryAt // the call itself will report the error
-	case status >= http.StatusInternalServerError:
+	case err != nil, isCutShort, isBusy, status >= http.StatusInternalServerError:
 		return nil, time.Now().Add(fetchRetryDelay)
 	case json.Valid(text):
 		return parseCapabilities(gjson.ParseBytes(text)), retryAt
