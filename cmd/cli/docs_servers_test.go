@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,7 +37,9 @@ func TestBlocksThatNeedAServerRun(t *testing.T) {
 	slow.Skip(t)
 	address := regexp.MustCompile(`http://\w+:8000`)
 	for _, page := range pages(t) {
-		served := slices.DeleteFunc(blocks(t, page, "bash"), func(block string) bool { return !strings.Contains(block, ":80") })
+		served := slices.DeleteFunc(blocks(t, page, "bash"), func(block string) bool {
+			return !strings.Contains(block, ":80") && !strings.Contains(block, "reprise record")
+		})
 		if len(served) == 0 {
 			continue
 		}
@@ -57,10 +58,6 @@ func TestBlocksThatNeedAServerRun(t *testing.T) {
 				}
 				return servers[shown]
 			})
-			free, err := net.Listen("tcp", "127.0.0.1:0")
-			expect.NoError(t, err)
-			expect.NoError(t, free.Close())
-			script = regexp.MustCompile(`[\w.]+:8080\b`).ReplaceAllString(script, free.Addr().String())
 			cmd := exec.Command("bash", "-ec", "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\nreprise init\n"+script)
 			cmd.Dir = t.TempDir()
 			said, err := cmd.CombinedOutput()

@@ -138,7 +138,8 @@ func flagValuesOrArgs(cmd *cobra.Command, flagName string) []string {
 	group, _, _ := strings.Cut(commandName(cmd), " ")
 	readsFiles := flags.Lookup("deployment") != nil || readsRuns(cmd) || group == "trace" || group == "record"
 	if flagName == "" && readsFiles {
-		return flags.Args()
+		ownArgs, _ := splitAgentCommand(cmd, flags.Args())
+		return ownArgs
 	}
 	if !flags.Changed(flagName) {
 		return nil

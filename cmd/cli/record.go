@@ -2,23 +2,20 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
-	"os/signal"
 	"runtime/debug"
 	"slices"
 	"strconv"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/servers/agentenv"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
@@ -54,29 +51,36 @@ func lowerGCPercent() {
 func newRecord() *cobra.Command {
 	var f recordFlags
 	cmd := &cobra.Command{
-		Use:   "record --upstream URL --out FILE",
+		Use:   "record --upstream URL --out FILE [flags] [-- COMMAND...]",
 		Short: "Record an agent's model calls as a trace",
 		Long: `Record an agent's calls as a trace. A proxy between the agent and its server keeps token
 ids, times, tool calls and dependencies.
 
-  reprise record --upstream http://localhost:8000 --listen 127.0.0.1:8080 --out agent.jsonl.zst
-  OPENAI_BASE_URL=http://localhost:8080/v1 python agent.py
+  reprise record --upstream http://localhost:8000 --out agent.jsonl.zst -- python3 agent.py
+
+The command after "--" finds the recorder in OPENAI_BASE_URL, or in whichever base URL variable
+of OpenAI's or Anthropic's clients named the server. REPRISE_URL holds the address too, and
+replaces {url} in the arguments. The trace is written when the command exits.
 
 The recorder captures completions, chats, responses, messages and vLLM's generate; other
 requests pass through. Its only change is to ask for token ids and experts (--return-token-ids).
 Keys never reach the disk.
 
-Ctrl-C ends the recording and writes the trace. After a second Ctrl-C or a kill,
-"reprise record finish FILE.journal" writes it.
+Without a command, point the agent at --listen yourself, and end the recording with Ctrl-C.
+After a second Ctrl-C or a kill, "reprise record finish FILE.journal" writes the trace.
 
-Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
+If the command fails, its status is the exit code.`,
+		Args: beforeAgentCommand(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, agentCommand := splitAgentCommand(cmd, args)
+			return f.run(cmd, agentCommand)
+		},
 	}
 
 	flags := cmd.Flags()
 	flags.StringVar(&f.upstream, "upstream", "", "server `URL`")
-	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
+	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0, the default with a command, picks a free one")
 	flags.StringVarP(&f.outFile, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
 	flags.StringVar(&f.returnTokenIDs, "return-token-ids", record.AskAuto,
 		"ask the server for token ids: `auto|always|never`")
@@ -188,64 +192,35 @@ func (f *recordFlags) addSources(opts *record.Options) (err error) {
 	return opts.Validate()
 }
 
-func (f *recordFlags) run(cmd *cobra.Command) error {
-	stderr := cmd.ErrOrStderr()
-	opts, err := f.options(stderr)
+func (f *recordFlags) run(cmd *cobra.Command, agentCommand []string) (err error) {
+	if agentCommand != nil && f.upstream == "" {
+		f.upstream, err = agentenv.Environment(os.Getenv).Upstream()
+		if err != nil {
+			return err
+		}
+	}
+
+	recorderLog := &heldOutput{out: cmd.ErrOrStderr(), isHeld: agentCommand != nil}
+	opts, err := f.options(recorderLog)
 	if err != nil {
 		return err
 	}
 
-	listener, err := net.Listen("tcp", f.listen)
+	listener, err := listenForAgent(cmd, f.listen, agentCommand)
 	if err != nil {
-		return fmt.Errorf("--listen: %w", err)
+		return err
 	}
+	defer listener.Close()
 	if loopsBack(opts.Upstream, listener) {
-		loop := usererr.New("--upstream %s is where the recorder itself listens", human.URL(f.upstream)).
+		return usererr.New("--upstream %s is where the recorder itself listens", human.URL(f.upstream)).
 			Remedy("Give the URL of the model's server as --upstream, or choose another port with --listen.")
-		return errors.Join(loop, listener.Close())
 	}
 
-	// A recording holds the agent's messages, so only its owner may read the files.
-	tightenUmask(0o077)
-	lowerGCPercent()
-	recorder, err := record.New(opts)
-	if err != nil {
-		return errors.Join(fmt.Errorf("--out: %w", err), listener.Close())
+	session := &recordSession{flags: f, opts: opts, listener: listener, stderr: cmd.ErrOrStderr()}
+	if agentCommand == nil {
+		return session.recordUntilInterrupted(cmd.Context())
 	}
-
-	// A second Ctrl-C does not wait for the calls in flight; the journal stays.
-	abort := aborter{runningMessage: "interrupted: " + f.recoveryHint(opts.Journal)}
-	abort.isRunning.Store(true)
-	ctx, stop := onInterrupt(cmd.Context(), &abort)
-	defer stop()
-
-	// The shutdown has shorter timeouts after SIGTERM, so note whether that signal arrives.
-	terminated := make(chan os.Signal, 1)
-	signal.Notify(terminated, syscall.SIGTERM)
-	if !f.quiet {
-		printRemark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it",
-			listener.Addr(), human.URL(f.upstream)))
-	}
-
-	server, serveErr := serveUntil(ctx, listener, recorder)
-	signal.Stop(terminated)
-	result, err := f.shutdown(stderr, server, recorder, &abort, len(terminated) > 0)
-	err = errors.Join(serveErr, err)
-	if err != nil {
-		if lost := recorder.Counts().LostCalls; lost > 0 {
-			err = usererr.New("%s could not be written: %w", human.Plural(lost, "call"), err)
-		}
-		return asRunFailure(usererr.Of(err).
-			Remedy("Recover what was recorded: reprise record finish %s --out FILE", opts.Journal))
-	}
-
-	f.printResult(stderr, result)
-	if !f.keepJournal && len(result.Incomplete) == 0 {
-		if err := record.Discard(opts.Journal, result); err != nil {
-			return asRunFailure(err)
-		}
-	}
-	return f.verdictError(stderr, opts.Journal, result)
+	return session.recordAgent(agentCommand, recorderLog)
 }
 
 // loopsBack reports whether u points to the listener itself, which would make requests loop.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
 	"os"
 	"strings"
@@ -17,14 +16,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
-)
-
-// Shutdown timeouts for open calls. Container runtimes kill a process 10 s after SIGTERM, so
-// sigtermLimit bounds all waiting, also for token and expert ids.
-const (
-	shutdownGrace = 10 * time.Second
-	sigtermGrace  = 5 * time.Second
-	sigtermLimit  = 6500 * time.Millisecond
 )
 
 // progressInterval is the time between lines of progress while a recording ends.
@@ -120,49 +111,6 @@ func (f *recordFlags) recoveryHint(journal string) string {
 		command += " --overwrite"
 	}
 	return fmt.Sprintf("all calls that had ended are in %s; %s recovers the trace", journal, command)
-}
-
-// shutdown gives open calls a grace period, cancels the rest and writes the trace.
-func (f *recordFlags) shutdown(
-	stderr io.Writer, server *http.Server, recorder *record.Recorder, abort *aborter, terminated bool,
-) (*record.Result, error) {
-	wait := shutdownGrace
-	limit := time.Duration(math.MaxInt64)
-	journal := f.outFile + ".journal"
-	if terminated {
-		wait, limit = sigtermGrace, sigtermLimit
-	}
-	if n := recorder.Counts().InFlight; n > 0 && !f.quiet {
-		printRemark(stderr, fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting",
-			human.Plural(n, "call"), wait))
-	}
-
-	shutdownCtx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	callsCtx, cancelCalls := context.WithTimeout(shutdownCtx, wait)
-	defer cancelCalls()
-
-	// A kill may follow SIGTERM, so --quiet does not hide this message.
-	if terminated {
-		defer time.AfterFunc(sigtermLimit+time.Second, func() {
-			printRemark(stderr, "the trace is not written yet: "+f.recoveryHint(journal))
-		}).Stop()
-	}
-
-	if server.Shutdown(callsCtx) != nil {
-		_ = server.Close() // frees calls whose clients have stopped reading
-	}
-	recorder.EndCalls(callsCtx)
-
-	stopProgress := f.startProgressLines(stderr, func() string {
-		return fmt.Sprintf("looking up token ids: %s left", human.Plural(recorder.Counts().Unresolved, "call"))
-	})
-	err := recorder.Close(shutdownCtx)
-	stopProgress()
-	if err != nil {
-		return nil, err
-	}
-	return f.writeTrace(shutdownCtx, stderr, journal, abort)
 }
 
 // writeTrace converts a journal, and shows its progress if that takes long.

@@ -1,14 +1,18 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"os"
 	"os/signal"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/servers/agentenv"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/record"
@@ -22,12 +26,15 @@ type playFlags struct {
 func newRecordPlay() *cobra.Command {
 	var f playFlags
 	cmd := &cobra.Command{
-		Use:   "play TRACE",
+		Use:   "play TRACE [flags] [-- COMMAND...]",
 		Short: "Answer an agent from a recording",
 		Long: `Answer an agent from a recording, in the server's place. Use it to test agents in CI.
 
-  reprise record play agent.jsonl.zst --listen 127.0.0.1:8080
-  OPENAI_BASE_URL=http://localhost:8080/v1 python agent.py
+  reprise record play agent.jsonl.zst -- pytest
+
+The command after "--" finds the player in OPENAI_BASE_URL, ANTHROPIC_BASE_URL and REPRISE_URL,
+which also replaces {url} in the arguments. It needs no API key. Without a command, point the
+agent at --listen yourself, and end the player with Ctrl-C.
 
 Streams come in their recorded chunks. Identical requests get their responses in the recorded
 order. Any other request gets status 400 and a message that says what differs.
@@ -35,13 +42,17 @@ Ids that the client makes up, and the order of parallel tool results, do not mat
 Claude Code and Codex need --tolerant, because their tool results hold times and random ids.
 Keep TRACE.calls.jsonl beside the trace: it holds the responses as they were sent.
 
-Exit codes after Ctrl-C: 0 every call was answered, 1 some were not in the recording.`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
+Exit codes: 0 every call was answered, 1 some were not in the recording.
+If the command fails, its status is the exit code.`,
+		Args: beforeAgentCommand(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, agentCommand := splitAgentCommand(cmd, args)
+			return f.run(cmd, args[0], agentCommand)
+		},
 	}
 
 	flags := cmd.Flags()
-	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
+	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0, the default with a command, picks a free one")
 	flags.BoolVar(&f.pauses, "pauses", false, "keep the recorded delays between chunks")
 	flags.BoolVar(&f.tolerant, "tolerant", false,
 		"match requests by their position in the conversation, and report what differs")
@@ -49,49 +60,96 @@ Exit codes after Ctrl-C: 0 every call was answered, 1 some were not in the recor
 	return cmd
 }
 
-func (f *playFlags) run(cmd *cobra.Command, path string) error {
+func (f *playFlags) run(cmd *cobra.Command, path string, agentCommand []string) error {
 	player, err := record.NewPlayer(path)
 	if err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", f.listen)
+	listener, err := listenForAgent(cmd, f.listen, agentCommand)
 	if err != nil {
-		return fmt.Errorf("--listen: %w", err)
+		return err
 	}
+	defer listener.Close()
 
-	remarks := cmd.ErrOrStderr()
-	if f.quiet {
-		remarks = io.Discard
-	}
-	player.Pauses, player.Log = f.pauses, func(line string) {
-		printRemark(cmd.ErrOrStderr(), human.Printable(line))
-	}
+	playerLog := &heldOutput{out: cmd.ErrOrStderr(), isHeld: agentCommand != nil}
+	player.Log = func(line string) { printRemark(playerLog, human.Printable(line)) }
+	player.Pauses = f.pauses
 	player.Tolerant = f.tolerant
 
-	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
-	defer stop()
-	printRemark(remarks, fmt.Sprintf("playing http://%s, which answers from %s; Ctrl-C ends it", listener.Addr(), path))
-	printRemark(cmd.ErrOrStderr(), player.Notes()...)
-	if player.Rebuilt() {
-		printRemark(remarks,
-			"no responses in "+path+record.CallsSuffix+
-				": they are rebuilt from the text and function calls in the trace")
+	session := playSession{player: player, path: path, listener: listener, stderr: cmd.ErrOrStderr(), remarks: io.Discard}
+	if !f.quiet {
+		session.remarks = session.stderr
 	}
 
-	server, err := serveUntil(ctx, listener, player)
-	err = errors.Join(err, server.Close())
+	if agentCommand == nil {
+		return session.playUntilInterrupted(cmd.Context())
+	}
+	return session.playToAgent(agentCommand, playerLog)
+}
+
+// playSession is one run of the player.
+type playSession struct {
+	player   *record.Player
+	path     string
+	listener net.Listener
+	stderr   io.Writer
+	remarks  io.Writer // for what --quiet hides
+}
+
+func (s playSession) playUntilInterrupted(ctx context.Context) error {
+	ctx, stop := signal.NotifyContext(ctx, stopSignals()...)
+	defer stop()
+
+	s.announce("; Ctrl-C ends it")
+	return s.finish(serveUntil(ctx, s.listener, s.player))
+}
+
+// playToAgent runs a command, and answers until it exits.
+func (s playSession) playToAgent(command []string, playerLog *heldOutput) error {
+	overrides := agentenv.Environment(os.Getenv).ForPlayer(localURL(s.listener))
+	agent, err := newAgentProcess(command, overrides)
 	if err != nil {
+		return err
+	}
+
+	s.announce("")
+	printRemark(s.remarks, agent.describe())
+	if err := agent.start(); err != nil {
+		return err
+	}
+
+	server, serveErr := agent.serveUntilExit(s.listener, s.player)
+	playerLog.release()
+	if _, played, missed := s.player.Counts(); played+missed == 0 {
+		printRemark(s.stderr, "no call to a model reached the player. "+pointAgentRemedy)
+	}
+	return appendError(agent.failure(), s.finish(server, serveErr))
+}
+
+func (s playSession) announce(howItEnds string) {
+	printRemark(s.remarks, fmt.Sprintf("playing http://%s, which answers from %s%s", s.listener.Addr(), s.path, howItEnds))
+	printRemark(s.stderr, s.player.Notes()...)
+	if s.player.Rebuilt() {
+		printRemark(s.remarks,
+			"no responses in "+s.path+record.CallsSuffix+
+				": they are rebuilt from the text and function calls in the trace")
+	}
+}
+
+// finish stops the server, and says what was played.
+func (s playSession) finish(server *http.Server, serveErr error) error {
+	if err := errors.Join(serveErr, server.Close()); err != nil {
 		return asRunFailure(err)
 	}
 
-	answers, played, missed := player.Counts()
-	printRemark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "response")))
-	if first := player.FirstUnplayed(); first != "" {
-		printRemark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s",
+	answers, played, missed := s.player.Counts()
+	printRemark(s.remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "response")))
+	if first := s.player.FirstUnplayed(); first != "" {
+		printRemark(s.stderr, fmt.Sprintf("%s not played; the first is call %s",
 			human.Plural(answers-played, "recorded call"), human.Printable(first)))
 	}
-	if n := player.Tolerated(); n > 0 {
-		printRemark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")
+	if n := s.player.Tolerated(); n > 0 {
+		printRemark(s.stderr, human.Plural(n, "request")+" differed from the recording")
 	}
 	if missed > 0 {
 		return asRunFailure(usererr.New("the recording had no answer for %s", human.Plural(missed, "call")))

@@ -2,20 +2,24 @@
 
 Each agent calls the server, runs a tool (here a sleep), and calls again with the response and the tool's result
 appended to the conversation. It needs only Python and the module reprise_agent, which `reprise init` writes beside it.
-In a clone of the repository, set PYTHONPATH=integrations/agent.
 
-usage: python3 examples/live/agent.py RECORDER_URL MODEL
+usage: python3 examples/live/agent.py [RECORDER_URL [MODEL]]
+
+The address defaults to REPRISE_URL, which `reprise record` sets for its command, and the model to tiny.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import random
 import sys
 import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
+# In a clone of the repository, the module is in its package's folder.
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../integrations/agent"))
 from reprise_agent import Agent
 
 TURNS = 4
@@ -49,11 +53,14 @@ def work(url: str, model: str, name: str) -> None:
         after = [run.id]
 
 
-def main(url: str, model: str) -> None:
+def main(url: str = os.environ.get("REPRISE_URL", ""), model: str = "tiny") -> None:
+    if not url:
+        sys.exit(__doc__)
+
     with ThreadPoolExecutor() as agents:
         for done in [agents.submit(work, url, model, name) for name in ("parser", "scheduler", "cache")]:
             done.result()
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2])
+    main(*sys.argv[1:3])

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import os
 import threading
 import urllib.error
 import urllib.request
@@ -38,12 +39,23 @@ class ToolRun:
 class Agent:
     """An agent session whose calls pass through a recorder.
 
-    `base_url` is the recorder's address without `/v1`. `session` names the conversation, and `task`
+    `base_url` is the recorder's address without `/v1`. It defaults to `REPRISE_URL`, which `reprise record`
+    sets for its command; without either, no marks are sent. `session` names the conversation, and `task`
     optionally groups several sessions.
     """
 
-    def __init__(self, base_url: str, session: str, task: str | None = None, parent: str | None = None, timeout: float = 5.0) -> None:
-        self.base_url = base_url.rstrip("/")
+    def __init__(
+        self,
+        base_url: str | None = None,
+        session: str | None = None,
+        task: str | None = None,
+        parent: str | None = None,
+        timeout: float = 5.0,
+    ) -> None:
+        if session is None:
+            raise TypeError('Agent needs the name of its session, as in Agent(session="main")')
+
+        self.base_url = (base_url or os.environ.get("REPRISE_URL", "")).rstrip("/")
         self.session = session
         self.task = task
         self.parent = parent
@@ -93,6 +105,9 @@ class Agent:
         self._mark(mark="join", session=self.session, of=list(of))
 
     def _mark(self, **fields: Any) -> None:
+        if not self.base_url:
+            return
+
         mark = {name: value for name, value in fields.items() if value not in (None, [])}
         request = urllib.request.Request(
             self.base_url + "/reprise/v1/marks",

@@ -1,0 +1,174 @@
+// Package agentenv chooses the environment variables that point an agent's clients at a recorder or a player.
+//
+// An agent may use two providers, and one's key must never reach the other. So a recorder takes the place of its own
+// server only, whereas a player, which forwards nothing, takes the place of all.
+package agentenv
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+const (
+	// URLPlaceholder stands for the address of the recorder or player in an agent's arguments.
+	URLPlaceholder = "{url}"
+	// URLVariable always holds that address.
+	URLVariable = "REPRISE_URL"
+
+	// placeholderKey lets a client start that refuses to do so without an API key.
+	placeholderKey = "reprise-placeholder-key"
+)
+
+// provider describes the clients of one API.
+type provider struct {
+	urlVariables []string
+	keyVariables []string // the first is the one that every client reads
+	hostedRoot   string   // the server that clients call by default
+	basePath     string   // what their base URL has after the server's root
+}
+
+// The first URL variable is that of the provider's SDK. LlamaIndex, LangChain and LiteLLM read OPENAI_API_BASE,
+// LangChain reads ANTHROPIC_API_URL, and LiteLLM reads ANTHROPIC_API_BASE.
+var (
+	openAI = provider{
+		urlVariables: []string{"OPENAI_BASE_URL", "OPENAI_API_BASE"},
+		keyVariables: []string{"OPENAI_API_KEY"},
+		hostedRoot:   "https://api.openai.com",
+		basePath:     "/v1",
+	}
+	anthropic = provider{
+		urlVariables: []string{"ANTHROPIC_BASE_URL", "ANTHROPIC_API_URL", "ANTHROPIC_API_BASE"},
+		keyVariables: []string{"ANTHROPIC_API_KEY", "ANTHROPIC_AUTH_TOKEN", "CLAUDE_CODE_OAUTH_TOKEN"},
+		hostedRoot:   "https://api.anthropic.com",
+	}
+	providers = []provider{openAI, anthropic}
+)
+
+// Environment returns the value of one of the user's variables, as [os.Getenv] does.
+type Environment func(name string) string
+
+// Overrides holds the values that an agent gets in place of the user's, by the variable's name.
+type Overrides map[string]string
+
+// Upstream returns the root of the one server that the user's variables name, or "" if none of them is set.
+func (env Environment) Upstream() (string, error) {
+	names := env.setVariables(slices.Concat(openAI.urlVariables, anthropic.urlVariables))
+	if len(names) == 0 {
+		return "", nil
+	}
+
+	var upstream *url.URL
+	for _, name := range names {
+		baseURL := parseBaseURL(env(name))
+		if baseURL == nil {
+			return "", usererr.Invalid(name, human.URL(env(name)), "a URL such as http://localhost:8000/v1")
+		}
+
+		switch root := serverRoot(baseURL); {
+		case upstream == nil:
+			upstream = root
+		case origin(root) != origin(upstream):
+			return "", usererr.New("%s and %s name different servers, but a recording has only one", names[0], name).
+				Remedy("Choose one with --upstream URL. The calls to the other are not recorded.")
+		case root.Path != upstream.Path: // a gateway may have a path for each API
+			upstream.Path = ""
+		}
+	}
+	return upstream.String(), nil
+}
+
+// ForRecorder returns the variables that send an agent's calls to upstream through the recorder. It refuses to
+// overwrite the address of another server, and so fails if neither a variable nor the command can name the recorder.
+func (env Environment) ForRecorder(recorder, upstream *url.URL, command []string) (Overrides, error) {
+	overrides := Overrides{}
+	for _, p := range providers {
+		env.redirectProvider(overrides, p, recorder, upstream)
+	}
+
+	takenNames := env.setVariables(openAI.urlVariables)
+	hasPlaceholder := strings.Contains(strings.Join(command, " "), URLPlaceholder)
+	switch {
+	case len(overrides) > 0:
+	case len(takenNames) == 0:
+		overrides.addMissingURLs(openAI, recorder)
+	case !hasPlaceholder:
+		name := takenNames[0]
+		return nil, usererr.New("%s is %s, so the agent would not call --upstream %s",
+			name, human.URL(env(name)), human.URL(upstream.String())).
+			Remedy("Give that server as --upstream, or unset %s.", strings.Join(takenNames, " and ")).
+			Remedy("If the agent takes its server as an argument, write %s there.", URLPlaceholder)
+	}
+
+	env.addOwnAddress(overrides, recorder)
+	return overrides, nil
+}
+
+// redirectProvider overrides those of a provider's variables that name the upstream.
+func (env Environment) redirectProvider(overrides Overrides, p provider, recorder, upstream *url.URL) {
+	namesAnotherServer := false
+	for _, name := range env.setVariables(p.urlVariables) {
+		if redirected, ok := redirectURL(env(name), recorder, upstream); ok {
+			overrides[name] = redirected
+		} else {
+			namesAnotherServer = true
+		}
+	}
+
+	// An unset variable stands for the hosted API. Setting it could hide another that the same client reads.
+	_, recordsHostedAPI := redirectURL(p.hostedRoot, recorder, upstream)
+	if recordsHostedAPI && !namesAnotherServer {
+		overrides.addMissingURLs(p, recorder)
+	}
+}
+
+// ForPlayer returns the variables that send all calls of an agent to the player.
+func (env Environment) ForPlayer(player *url.URL) Overrides {
+	overrides := Overrides{}
+	for _, p := range providers {
+		for _, name := range p.urlVariables {
+			overrides[name] = player.String() + jobPath(env(name)) + p.basePath
+		}
+		if len(env.setVariables(p.keyVariables)) == 0 {
+			overrides[p.keyVariables[0]] = placeholderKey
+		}
+	}
+
+	env.addOwnAddress(overrides, player)
+	return overrides
+}
+
+// addOwnAddress adds [URLVariable], and exempts the address from the user's proxy. Clients differ in the spelling of
+// NO_PROXY that they prefer, so both spellings get the same list.
+func (env Environment) addOwnAddress(overrides Overrides, address *url.URL) {
+	overrides[URLVariable] = address.String()
+
+	entries := env("NO_PROXY") + "," + env("no_proxy") + "," + address.Hostname()
+	isSeparator := func(r rune) bool { return r == ',' || r == ' ' }
+	hosts := lists.AppendMissing([]string(nil), strings.FieldsFunc(entries, isSeparator)...)
+	exemptions := strings.Join(hosts, ",")
+
+	// For curl and Python's urllib, the star is a wildcard only if it stands alone.
+	if env("NO_PROXY") == "*" || env("no_proxy") == "*" {
+		exemptions = "*"
+	}
+	overrides["NO_PROXY"] = exemptions
+	overrides["no_proxy"] = exemptions
+}
+
+// setVariables returns those of the names that have a value.
+func (env Environment) setVariables(names []string) []string {
+	return lists.Filter(names, func(name string) bool { return strings.TrimSpace(env(name)) != "" })
+}
+
+func (o Overrides) addMissingURLs(p provider, recorder *url.URL) {
+	for _, name := range p.urlVariables {
+		if o[name] == "" {
+			o[name] = recorder.String() + p.basePath
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package agentenv
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+const recorderRoot = "http://127.0.0.1:9"
+
+var recorderURL = parseBaseURL(recorderRoot)
+
+// parseAssignments reads words of the form NAME=VALUE, in which ~ stands for the recorder.
+func parseAssignments(text string) Overrides {
+	values := Overrides{}
+	for assignment := range strings.FieldsSeq(text) {
+		name, value, _ := strings.Cut(assignment, "=")
+		values[name] = strings.ReplaceAll(value, "~", recorderRoot)
+	}
+	return values
+}
+
+func environmentOf(assignments string) Environment {
+	return func(name string) string { return parseAssignments(assignments)[name] }
+}
+
+const (
+	ownVariables       = " REPRISE_URL=~ NO_PROXY=127.0.0.1 no_proxy=127.0.0.1"
+	openAIVariables    = " OPENAI_BASE_URL=~/v1 OPENAI_API_BASE=~/v1"
+	anthropicVariables = " ANTHROPIC_BASE_URL=~ ANTHROPIC_API_URL=~ ANTHROPIC_API_BASE=~"
+)
+
+func TestOnlyTheUpstreamIsRedirected(t *testing.T) {
+	for name, c := range map[string]struct{ upstream, given, argument, want string }{
+		"no variable":     {upstream: "http://gpu:8000", want: openAIVariables},
+		"OpenAI's API":    {upstream: "https://api.openai.com", want: openAIVariables},
+		"Anthropic's API": {upstream: "https://api.anthropic.com", want: anthropicVariables},
+		"a second provider": {
+			upstream: "http://gpu:8000",
+			given:    "ANTHROPIC_BASE_URL=http://GPU:8000 OPENAI_BASE_URL=https://other.example/v1",
+			want:     "ANTHROPIC_BASE_URL=~",
+		},
+		"a second provider's own API": {
+			upstream: "http://gpu:80",
+			given:    "ANTHROPIC_BASE_URL=http://gpu",
+			want:     "ANTHROPIC_BASE_URL=~",
+		},
+		"loopback names, a job and credentials": {
+			upstream: "http://localhost:8000",
+			given:    "OPENAI_BASE_URL=http://[::1]:8000/s/a%2Fb/v1 OPENAI_API_BASE=http://me:pw@127.0.0.1:8000/v1",
+			want:     "OPENAI_BASE_URL=~/s/a%2Fb/v1 OPENAI_API_BASE=http://me:pw@127.0.0.1:9/v1",
+		},
+		"one route of a gateway": {
+			upstream: "https://gateway.example/team/",
+			given:    "OPENAI_BASE_URL=https://gateway.example/team/v1?v=2 OPENAI_API_BASE=https://gateway.example/team2/v1",
+			want:     "OPENAI_BASE_URL=~/v1?v=2",
+		},
+		"the recorder itself": {
+			upstream: "http://gpu:8000",
+			given:    "OPENAI_BASE_URL=http://localhost:9/v1",
+			want:     "OPENAI_BASE_URL=~/v1",
+		},
+		"an argument": {upstream: "http://gpu:8000", given: "OPENAI_BASE_URL=http://other/v1", argument: "--url={url}/v1"},
+	} {
+		overrides, err := environmentOf(c.given).ForRecorder(recorderURL, parseBaseURL(c.upstream), []string{c.argument})
+
+		expect.NoError(t, err)
+		expect.Equal(t, name, overrides, parseAssignments(c.want+ownVariables))
+	}
+}
+
+func TestAnotherServersAddressIsNeverOverwritten(t *testing.T) {
+	env := environmentOf("OPENAI_API_BASE=http://localhost:8001/v1")
+	for _, upstream := range []string{"http://localhost:8000", "https://localhost:8001", "https://api.openai.com"} {
+		_, err := env.ForRecorder(recorderURL, parseBaseURL(upstream), nil)
+
+		expect.Says(t, upstream, err, "OPENAI_API_BASE is http://localhost:8001/v1")
+	}
+}
+
+func TestTheVariablesNameTheUpstream(t *testing.T) {
+	for given, want := range map[string]string{
+		"": "",
+		"OPENAI_BASE_URL=http://localhost:8000/v1/ ANTHROPIC_BASE_URL=http://127.0.0.1:8000": "http://localhost:8000",
+		"OPENAI_BASE_URL=http://gateway/openai/v1 ANTHROPIC_BASE_URL=http://gateway/claude":  "http://gateway",
+		"OPENAI_API_BASE=https://me:pw@gateway/team/s/job/v1?key=1":                          "https://gateway/team",
+	} {
+		upstream, err := environmentOf(given).Upstream()
+
+		expect.NoError(t, err)
+		expect.Equal(t, given, upstream, want)
+	}
+
+	_, err := environmentOf("OPENAI_BASE_URL=http://a/v1 ANTHROPIC_API_URL=http://b").Upstream()
+	expect.Says(t, "two servers", err, "OPENAI_BASE_URL and ANTHROPIC_API_URL name different servers")
+}
+
+func TestAPlayerTakesEveryProvidersPlace(t *testing.T) {
+	env := environmentOf("OPENAI_BASE_URL=https://gateway/team/s/job/v1 ANTHROPIC_AUTH_TOKEN=mine")
+
+	overrides := env.ForPlayer(recorderURL)
+
+	want := "OPENAI_BASE_URL=~/s/job/v1 OPENAI_API_BASE=~/v1 OPENAI_API_KEY=" + placeholderKey
+	expect.Equal(t, "overrides", overrides, parseAssignments(want+anthropicVariables+ownVariables))
+}
+
+func TestBothSpellingsOfNoProxyExemptTheRecorder(t *testing.T) {
+	for given, want := range map[string]string{
+		"NO_PROXY=a,b no_proxy=b,.c": "a,b,.c,127.0.0.1",
+		"no_proxy=127.0.0.1":         "127.0.0.1",
+		"NO_PROXY=* no_proxy=a":      "*",
+	} {
+		overrides := environmentOf(given).ForPlayer(recorderURL)
+
+		expect.Equal(t, given, overrides["NO_PROXY"], want)
+		expect.Equal(t, given, overrides["no_proxy"], want)
+	}
+}
+
+// The recorder forwards a redirected call to the path that the user's variable had.
+func FuzzRedirectionKeepsThePath(f *testing.F) {
+	f.Add("https://me:pw@gateway:8443/team/v1/?v=2")
+	f.Add("localhost:8000/s/job/v1")
+	f.Fuzz(func(t *testing.T, text string) {
+		baseURL := parseBaseURL(text)
+		if baseURL == nil {
+			return
+		}
+		upstream := serverRoot(baseURL)
+
+		redirected, _ := redirectURL(text, recorderURL, upstream)
+
+		parsed, err := url.Parse(redirected)
+		expect.NoError(t, err)
+		expect.Equal(t, "host", parsed.Host, recorderURL.Host)
+		expect.Equal(t, "path", upstream.Path+parsed.Path, baseURL.Path)
+	})
+}
