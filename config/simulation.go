@@ -47,6 +47,7 @@ type Options struct {
 
 	predictionDir string                           // the final folder of a replay's prediction, or ""
 	onTask        func(startMs float64, good bool) // see [run.Options]
+	onGaps        func(gapsMs, endsMs []float64, weight int64)
 }
 
 // Result is the outcome of a run.
@@ -75,7 +76,7 @@ func (f *runFolder) begin(c *Config, o *Options) (*run.Plan, run.Options, error)
 	options := run.Options{
 		Started: time.Now(), Workers: o.Workers, Stepwise: o.Stepwise, Row: o.Row,
 		Transfers: o.Transfers, Blocks: o.Blocks, Progress: o.Progress,
-		PolicyLog: o.PolicyLog, Task: o.onTask, RangeCheck: true, Memory: memory.Available(),
+		PolicyLog: o.PolicyLog, Task: o.onTask, Gaps: o.onGaps, RangeCheck: true, Memory: memory.Available(),
 	}
 	if o.Begun != nil {
 		o.Begun(f.abort)

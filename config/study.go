@@ -79,6 +79,9 @@ func PrepareStudy(ctx context.Context, c *Config, sizing Sizing, o Options) (_ *
 		}
 	}
 	o.onTask = study.results.Actual.Task
+	if c.SLA.LimitsGaps() {
+		o.onGaps = study.results.Actual.Gaps
+	}
 	study.configuredRun, err = Prepare(ctx, c, o)
 	if err != nil {
 		return nil, err
@@ -214,7 +217,12 @@ func (s *Study) runTrial(ctx context.Context, i int) (err error) {
 	plan, t := *s.configuredRun.run.Plan(), &s.results.Trials[i]
 	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
 	plan.Pools[s.poolIndex].Instances, plan.Pools[s.poolIndex].Scaling.Policy = t.Instances, fleet.None
-	t.EndMs, err = s.runner.Rows(ctx, &plan, s.configuredRun.trace, t.Row, t.Task)
+
+	observers := run.Options{Row: t.Row, Task: t.Task}
+	if plan.SLA.LimitsGaps() {
+		observers.Gaps = t.Gaps
+	}
+	t.EndMs, err = s.runner.Rows(ctx, &plan, s.configuredRun.trace, observers)
 	if err != nil {
 		return usererr.New("with %d instances, %w", t.Instances, err)
 	}

@@ -20,11 +20,12 @@ const MaxWindows = 100_000
 
 // Attainment counts, for each window of arrival, the requests of a run that met an SLA.
 type Attainment struct {
-	SLA      *metrics.SLA
-	WindowMs float64
-	Overflow bool // a request arrived after the last window
-	windows  []countsByClass
-	queues   metrics.Queues // the waits of each window, which show an overload
+	SLA        *metrics.SLA
+	WindowMs   float64
+	Overflow   bool // a request arrived after the last window
+	windows    []countsByClass
+	queues     metrics.Queues // the waits of each window, which show an overload
+	objectives *slo.Windows   // nil until an objective has a sample
 }
 
 // sloCounts counts all requests and the good ones, which met the SLA.
@@ -70,9 +71,39 @@ func (a *Attainment) Row(r *metrics.Row) {
 		a.addOutcome(r.Class, r.ArrivalMs,
 			r.Status == metrics.Completed && r.Reason != metrics.ContextClipped && a.SLA.Good(r))
 	}
+	if r.Reason != metrics.TimeCap && !a.Overflow && a.SLA.HasObjectives() {
+		a.objectiveWindows().At(r.ArrivalMs).Add(r)
+	}
 	if !a.Overflow {
 		a.queues.Add(int(r.ArrivalMs/a.WindowMs), r, a.SLA)
 	}
+}
+
+// Gaps counts gaps between tokens in the windows in which they end. It is a visitor for [metrics.Gaps.Each], and is
+// needed only if the SLA limits gaps.
+func (a *Attainment) Gaps(gapsMs, endsMs []float64, weight int64) {
+	lastMs := slices.Max(endsMs)
+	a.Overflow = a.Overflow || lastMs/a.WindowMs >= MaxWindows
+	if !a.Overflow {
+		a.windowAt(lastMs) // gaps may end after the window of the last arrival
+		a.objectiveWindows().AddGaps(gapsMs, endsMs, weight)
+	}
+}
+
+func (a *Attainment) objectiveWindows() *slo.Windows {
+	if a.objectives == nil {
+		a.objectives = slo.NewWindows(a.SLA, a.WindowMs)
+	}
+	return a.objectives
+}
+
+// windowAt returns the counts of the window that holds atMs, and adds the windows up to it.
+func (a *Attainment) windowAt(atMs float64) countsByClass {
+	index := int(atMs / a.WindowMs)
+	for len(a.windows) <= index {
+		a.windows = append(a.windows, countsByClass{})
+	}
+	return a.windows[index]
 }
 
 // Task counts a task in the window of its start. good says whether the task met the SLA's targets for tasks. Tasks are
@@ -88,20 +119,16 @@ func (a *Attainment) addOutcome(class string, atMs float64, good bool) {
 		return
 	}
 
-	i := int(atMs / a.WindowMs)
-	for len(a.windows) <= i {
-		a.windows = append(a.windows, countsByClass{})
-	}
-
 	outcome := sloCounts{requests: 1}
 	if good {
 		outcome.good = 1
 	}
-	a.windows[i].add(class, outcome)
+	a.windowAt(atMs).add(class, outcome)
 }
 
-// missesSLO reports whether a window of a run misses the SLO, because its worst class is below s.Attain or because it
-// has a standing queue. A queue does not count against a batch job, whose requests are meant to wait.
+// missesSLO reports whether a window of a run misses the SLO, because its worst class is below s.Attain, an objective
+// is missed, or it has a standing queue.
+// A queue does not count against a batch job, whose requests are meant to wait.
 func (s *Study) missesSLO(a *Attainment, window int) bool {
 	if window >= len(a.windows) {
 		return false
@@ -111,6 +138,7 @@ func (s *Study) missesSLO(a *Attainment, window int) bool {
 	facts := slo.Facts{
 		Overloaded: !isJob && a.queues.Stands(window),
 		Lowest:     *cmp.Or(lowest, new(math.NaN())),
+		Tightest:   a.objectives.Results(window).Tightest(),
 	}
 	return facts.Judge(s.Attain).Misses()
 }
@@ -156,6 +184,10 @@ type Ideal struct {
 	Note           string   `json:"note"`
 	Windows        []Window `json:"windows"`
 
+	// Objectives has the results of the run as configured, each in its worst window.
+	Objectives     metrics.ObjectiveResults `json:"objectives,omitempty"`
+	onlyObjectives bool                     // the attainments count nothing but failures
+
 	// Classes is set if requests have classes. Each Within is then the attainment of the worst class.
 	Classes []ClassShare `json:"per_class,omitempty"`
 	// Configured is the summary of the run as configured, with the findings above; it may be nil.
@@ -189,6 +221,8 @@ type Window struct {
 	Within   *float64 `json:"within_sla"` // SLO attainment of the run as configured
 	TooFew   bool     `json:"too_few"`
 	Missed   bool     `json:"missed"` // the run as configured missed the SLO here
+
+	tightest *metrics.ObjectiveResult // of the run as configured
 }
 
 // Ideal takes, for each window, the smallest size whose trial met the SLA there.
@@ -196,7 +230,8 @@ func (s *Study) Ideal() *Ideal {
 	ideal := &Ideal{
 		USDPerGPUHour: s.Pool.USDPerGPUHour, WindowMs: s.Actual.WindowMs, Attain: s.Attain,
 		Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
-		Note: `"needed" is the fewest instances that met the SLO in that window without autoscaling. It is an estimate, because a small fleet may still have a backlog from earlier windows.`,
+		onlyObjectives: s.Actual.SLA.OnlyObjectives(),
+		Note:           `"needed" is the fewest instances that met the SLO in that window without autoscaling. It is an estimate, because a small fleet may still have a backlog from earlier windows.`,
 	}
 
 	totals := countsByClass{}
@@ -206,6 +241,9 @@ func (s *Study) Ideal() *Ideal {
 			Missed:  s.missesSLO(&s.Actual, i),
 		}
 		window.Requests, window.Within = windowCounts.worstAttainment()
+		objectives := s.Actual.objectives.Results(i)
+		window.tightest = objectives.Tightest()
+		ideal.Objectives = slo.Worst(ideal.Objectives, objectives)
 
 		// The last window ends with the run, but lasts at least 1 ms.
 		endMs := min(window.StartMs+ideal.WindowMs, max(s.EndMs, window.StartMs+1))

@@ -39,8 +39,19 @@ func (ideal *Ideal) WriteText(w io.Writer) error {
 	return err
 }
 
-const legend = ` "had" is your fleet's average of ready instances. Equal windows share a row with their lowest attainment, ` +
-	`and the last window counts only until the run ends. To compare other sizes or autoscaler settings, use "reprise sweep".`
+func (ideal *Ideal) legend() string {
+	shown := "lowest attainment"
+	if ideal.Objectives != nil {
+		shown = "worst result"
+	}
+	return ` "had" is your fleet's average of ready instances. Equal windows share a row with their ` + shown +
+		`, and the last window counts only until the run ends. To compare other sizes or autoscaler settings, use "reprise sweep".`
+}
+
+// showsAttainment is false if the SLO has only objectives, and no request failed.
+func (ideal *Ideal) showsAttainment() bool {
+	return !ideal.onlyObjectives || optional.Or(ideal.Within, 1) < 1
+}
 
 func (ideal *Ideal) render(width int) string {
 	var b strings.Builder
@@ -65,13 +76,13 @@ func (ideal *Ideal) render(width int) string {
 
 	paragraph(ideal.windowLines(width))
 	paragraph(ideal.classLines(width))
-	paragraph(human.Wrap(ideal.Note+legend, width))
+	paragraph(human.Wrap(ideal.Note+ideal.legend(), width))
 	paragraph(ideal.Findings.Closing(width, "--json"))
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
 func (ideal *Ideal) classLines(width int) []string {
-	if ideal.Classes == nil {
+	if ideal.Classes == nil || !ideal.showsAttainment() {
 		return nil
 	}
 	lines := []string{"Each attainment is that of the worst class. Over all windows:"}
@@ -86,7 +97,15 @@ func (ideal *Ideal) classLines(width int) []string {
 // windowLines formats the table of windows and the overall attainment. Consecutive windows with equal cells share a
 // row, which shows their lowest attainment.
 func (ideal *Ideal) windowLines(width int) []string {
-	t := screen.NewTable("from", "to", "needed", "had", "SLO attainment", "<")
+	header := []string{"from", "to", "needed", "had"}
+	if ideal.showsAttainment() {
+		header = append(header, "SLO attainment")
+	}
+	if ideal.Objectives != nil {
+		header = append(header, "tightest objective")
+	}
+
+	t := screen.NewTable(append(header, "<")...)
 	for rest := ideal.Windows; len(rest) > 0; {
 		cells := ideal.cells(&rest[0])
 		worst := rest[0].Within
@@ -96,14 +115,42 @@ func (ideal *Ideal) windowLines(width int) []string {
 				worst = within
 			}
 		}
-		t.Add(ideal.formatClock(rest[0].StartMs), ideal.formatClock(rest[n-1].StartMs+ideal.WindowMs),
-			cells.needed, cells.had, formatAttainment(worst), cells.remark)
+
+		from, to := ideal.formatClock(rest[0].StartMs), ideal.formatClock(rest[n-1].StartMs+ideal.WindowMs)
+		row := []any{from, to, cells.needed, cells.had}
+		if ideal.showsAttainment() {
+			row = append(row, formatAttainment(worst))
+		}
+		if ideal.Objectives != nil {
+			row = append(row, formatTightest(rest[:n]))
+		}
+		t.Add(append(row, cells.remark)...)
 		rest = rest[n:]
 	}
 
-	overall := fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.",
-		formatAttainment(ideal.Within), 100*ideal.Attain)
+	overall := ""
+	if ideal.showsAttainment() {
+		overall = fmt.Sprintf("Over all windows, SLO attainment is %s; the target is %.6g %%.",
+			formatAttainment(ideal.Within), 100*ideal.Attain)
+	}
+	if ideal.Objectives != nil {
+		overall = human.Join(" ", overall, fmt.Sprintf("In the worst window, %v.", ideal.Objectives))
+	}
 	return append(t.Lines(width), human.Wrap(overall, width)...)
+}
+
+// formatTightest formats the tightest objective of some windows.
+func formatTightest(windows []Window) string {
+	var results metrics.ObjectiveResults
+	for _, w := range windows {
+		if w.tightest != nil {
+			results = append(results, *w.tightest)
+		}
+	}
+	if results == nil {
+		return human.Missing
+	}
+	return slo.Values(*results.Tightest())
 }
 
 // windowCells holds the table cells that must be equal for windows to share a row.
@@ -139,6 +186,9 @@ func (ideal *Ideal) headline() string {
 	reason := ""
 	if ideal.Configured != nil {
 		reason = human.Sentence(slo.FactsOf(ideal.Configured).Judge(ideal.Attain).Reason())
+	}
+	if c := ideal.Configured; c != nil && reason == "" && numMissed == 0 && c.Objectives.Missed() {
+		reason = fmt.Sprintf("The whole run misses the SLO: %v.", c.Objectives.Tightest())
 	}
 	if reason != "" && numMissed == 0 {
 		return reason + " No single window shows that, so the sizes below may be too small."

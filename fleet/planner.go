@@ -45,7 +45,7 @@ func newPlanner(s Setup) (Policy, error) {
 		gpuBudget: gpuBudget{maxGPUs: s.Planner.MaxGPUBudget},
 		traffic:   trafficMeans{acceptLength: 1},
 	}
-	sla := optional.Or(s.SLA, metrics.SLA{})
+	sla := cmp.Or(s.SLA, &metrics.SLA{}).Limits("")
 	p.TTFTMs = cmp.Or(p.TTFTMs, sla.TTFTMs, new(float64(plannerTTFTMs)))
 	p.ITLMs = cmp.Or(p.ITLMs, sla.ITLMs, new(float64(plannerITLMs)))
 

@@ -92,9 +92,10 @@ func newSLO(s Setup) (Policy, error) {
 		}
 	}
 	if s.SLA != nil {
-		addGoal(true, latencyGoal{name: "TTFT", knownAtFirstToken: true, split: splitTTFT}, s.SLA.TTFTMs)
-		addGoal(s.Pool.Job != Prefill, latencyGoal{name: "TPOT", split: splitTPOT}, s.SLA.ITLMs)
-		addGoal(true, latencyGoal{name: "E2E", split: splitE2E}, s.SLA.E2EMs)
+		limits := s.SLA.Limits("")
+		addGoal(true, latencyGoal{name: "TTFT", knownAtFirstToken: true, split: splitTTFT}, limits.TTFTMs)
+		addGoal(s.Pool.Job != Prefill, latencyGoal{name: "TPOT", split: splitTPOT}, limits.ITLMs)
+		addGoal(true, latencyGoal{name: "E2E", split: splitE2E}, limits.E2EMs)
 	}
 
 	if policy.goals == nil {

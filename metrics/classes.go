@@ -155,7 +155,7 @@ func classTable(s *Summary, width int) []string {
 	}
 
 	header := []string{"class (ms)", "requests", "lost", "TTFT p50", "p99", "TPOT p99", "E2E p99"}
-	if s.Goodput != nil {
+	if s.Goodput != nil && !s.Goodput.SLA.OnlyObjectives() {
 		header = append(header, "met %")
 	}
 	t := screen.NewTable(header...)

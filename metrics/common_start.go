@@ -67,6 +67,10 @@ func (t *Tally) DescribeStart(s *Summary) {
 		start.Attainment = new(float64(laterCalls-(missed-tracker.missedCalls)) / float64(laterCalls))
 	}
 	s.Load.Start = start
+	if s.Objectives.Missed() {
+		t.blameStartForObjectives(s, start)
+		return
+	}
 
 	// Blame the start if the SLO would be met without it, or if it accounts for at least half of the misses.
 	minAttainment := t.setup.SLA.Share()
@@ -85,9 +89,12 @@ func (s *Start) Finding() Finding {
 	var findings Findings
 	findings.Add("common_start",
 		"All clients started at once on empty caches, and %d of the %s in that first burst missed the SLO, while %s: %s.",
-		s.Missed, human.Plural(s.Calls, "request"), later,
-		advice.On("arrival.users",
-			"--users N avoids the burst, and --set metrics.warm_up.seconds=%.0f leaves it out (on a real server, --window-after %.0[1]fs)",
-			math.Ceil(s.UntilS)))
+		s.Missed, human.Plural(s.Calls, "request"), later, s.remedy())
 	return findings[0]
+}
+
+func (s *Start) remedy() advice.Advice {
+	return advice.On("arrival.users",
+		"--users N avoids the burst, and --set metrics.warm_up.seconds=%.0f leaves it out (on a real server, --window-after %.0[1]fs)",
+		math.Ceil(s.UntilS))
 }

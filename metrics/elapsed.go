@@ -131,7 +131,7 @@ func (v summaryView) rateRows() [][2]string {
 	if v.brief && s.Load.IsJob() && rates.Ms > 0 && !s.answersWithJob() {
 		rows = append(rows, [2]string{"job", "ends after " + human.Duration(rates.Ms)})
 	}
-	if g := s.Goodput; g != nil && !v.brief {
+	if g := s.Goodput; g != nil && !v.brief && !g.SLA.OnlyObjectives() {
 		// Rescale the goodput to the same duration as the throughput above.
 		scale := ratio(rates.RequestRate, s.RequestRate)
 		rows = append(rows, [2]string{

@@ -178,6 +178,29 @@ func (m *gapMoments) merge(o gapMoments) {
 	m.rate.Merge(o.rate)
 }
 
+// Each visits the gaps that were not yet collected and whose end passes a filter, which may be nil. It gives them in
+// slices of equal weight, with the times at which they ended. visit must not keep or change the slices.
+func (g *Gaps) Each(includes func(endMs float64) bool, visit func(gapsMs, endsMs []float64, weight int64)) {
+	next := 0
+	for _, run := range g.weightRuns {
+		from, end := next, next+int(run.n)
+		for i := from; i < end && includes != nil; i++ {
+			if includes(g.endsMs[i]) {
+				continue
+			}
+			if from < i {
+				visit(g.gapsMs[from:i], g.endsMs[from:i], int64(run.weight))
+			}
+			from = i + 1
+		}
+
+		if from < end {
+			visit(g.gapsMs[from:end], g.endsMs[from:end], int64(run.weight))
+		}
+		next = end
+	}
+}
+
 // moveTo moves the gaps into a column. With a window, it drops those that end outside.
 func (g *Gaps) moveTo(c *column.Column, window *measureWindow) (err error) {
 	endsMs := g.endsMs

@@ -1,9 +1,10 @@
 package metrics
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -74,17 +75,23 @@ func (s *Summary) Headline() string {
 }
 
 // headline returns the sentence of [Summary.Headline] and table rows for the attainments that it omits. With an SLO,
-// the sentence gives the lowest attainment that must meet the SLO.
+// the sentence gives the objectives, and the lowest attainment that must meet the SLO.
 func headline(s *Summary) (sentence string, rows [][2]string) {
 	claims := s.attainmentClaims()
-	if claims == nil {
+	objectives := s.Objectives.String()
+	if s.Measured.Calls == 0 || s.Findings.Has("empty_window") {
+		objectives = ""
+	}
+	if claims == nil && objectives == "" {
 		return s.answerWithoutSLO(), nil
 	}
 
-	deciding := slices.DeleteFunc(slices.Clone(claims), func(c attainmentClaim) bool { return !c.decidesSLO })
-	lowest := slices.MinFunc(deciding, func(a, b attainmentClaim) int {
-		return cmp.Compare(a.attainment, b.attainment)
-	})
+	lowest := attainmentClaim{attainment: math.Inf(1)}
+	for _, c := range claims {
+		if c.decidesSLO && c.attainment < lowest.attainment {
+			lowest = c
+		}
+	}
 
 	for _, c := range claims {
 		if c != lowest {
@@ -94,17 +101,30 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 			})
 		}
 	}
-	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") {
+	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") && q.Attainment < s.Measured.Attainment() {
 		rows = append(rows, [2]string{
 			"attainment",
 			human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs),
 		})
 	}
 
-	attained := fmt.Sprintf("%s of %s are %s", human.Attainment(lowest.attainment), lowest.subject, lowest.condition)
 	minAttainment := s.Goodput.SLA.Share()
-	required := fmt.Sprintf(" It requires %.6g %%.", 100*minAttainment)
+	attained, required := objectives, ""
+	if claims != nil {
+		attained = fmt.Sprintf("%s of %s are %s", human.Attainment(lowest.attainment), lowest.subject, lowest.condition)
+		required = fmt.Sprintf(" It requires %.6g %%.", 100*minAttainment)
+	}
+	if claims != nil && objectives != "" {
+		parts := []string{objectives, fmt.Sprintf("%s (%.6g %% required)", attained, 100*minAttainment)}
+		if lowest.attainment < minAttainment && !s.Objectives.Missed() { // what misses comes first
+			slices.Reverse(parts)
+		}
+		attained, required = strings.Join(parts, "; "), ""
+	}
+
 	switch {
+	case s.Meets == nil && objectives != "":
+		sentence = "The run does not show whether the SLO is met: " + attained + "."
 	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil:
 		// Give no verdict if there is none, or if a void finding, which is printed first, invalidates it.
 		sentence = attained + "."
@@ -113,14 +133,54 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		sentence = fmt.Sprintf(
 			"The SLO is met in the simulation, but missed in your log: %s, against %s%s in the log.%s",
 			attained, human.Attainment(logged.Measured), human.InClass(logged.Class), required)
+	case *s.Meets && s.Logged.objectives().Missed():
+		sentence = fmt.Sprintf("The SLO is met in the simulation, but missed in your log: %s. In the log, %v.",
+			attained, s.Logged.objectives().Tightest())
+	case *s.Meets && s.tooFewSamples() != "":
+		sentence = "The SLO is met so far: " + attained + ". " + s.tooFewSamples()
 	case *s.Meets:
 		sentence = "The SLO is met: " + attained + "." + required
-	case lowest.attainment < minAttainment:
+	case lowest.attainment < minAttainment, s.Objectives.Missed():
 		sentence = "The SLO is missed: " + attained + "." + required
 	default:
 		sentence = human.Sentence(human.CannotKeepUp) + " In this run, " + attained + "."
 	}
 	return sentence, rows
+}
+
+// tooFewSamples returns a sentence if a percentile or the required attainment has so few samples that not one of them
+// lies beyond it. It returns "" for a batch job, whose requests are all that there are.
+func (s *Summary) tooFewSamples() (sentence string) {
+	if s.Load.IsJob() {
+		return ""
+	}
+
+	check := func(subject string, share float64, samples int64, noun, class string) {
+		const rounding = 1e-9
+		needed := math.Ceil((1 - rounding) / (1 - share))
+		if sentence == "" && share < 1 && samples > 0 && float64(samples) < needed {
+			sentence = fmt.Sprintf("%s needs at least %s, and this run has %s%s.",
+				subject, human.Counted(int64(needed), noun), human.Count(float64(samples)), human.InClass(class))
+		}
+	}
+	for _, r := range s.Objectives.Sorted() {
+		check("A "+r.Statistic, r.Percent()/100, r.Samples, r.sampleNoun(), r.Class)
+	}
+
+	sla := &s.Goodput.SLA
+	attainment := fmt.Sprintf("An attainment of %.6g %%", 100*sla.Share())
+	if sla.formatCallBounds() != "" {
+		check(attainment, sla.Share(), s.Measured.Calls, "request", "")
+	}
+	for _, c := range s.PerClass {
+		if s.hasClassSLOs() && sla.For(c.Name) != (SLA{}) {
+			check(attainment, sla.Share(), c.Measured.Calls, "request", ClassName(c.Name))
+		}
+	}
+	if t := s.taskTargets(); t != nil {
+		check(attainment, sla.Share(), t.Tasks, "task", "")
+	}
+	return sentence
 }
 
 // answersWithJob reports whether the headline gives the completion time of a batch job.

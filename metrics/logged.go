@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -17,6 +18,8 @@ type Logged struct {
 	E2E      *MedianPair `json:"median_e2e_latency,omitempty"`
 	// Attainment is nil without an SLO, or if the log can check none of its bounds.
 	Attainment *AttainmentPair `json:"attainment,omitempty"`
+	// Objectives has the results by the log's own times, for the objectives that it can check. It is nil without any.
+	Objectives *ObjectiveResults `json:"objectives,omitempty"`
 	// Advice says how to correct the prediction. It is "" if the medians agree.
 	Advice string `json:"advice,omitempty"`
 }
@@ -53,6 +56,14 @@ func (l *Logged) fallsShortOf(minAttainment float64) bool {
 	return l != nil && l.Attainment != nil && l.Attainment.Measured < minAttainment-attainmentTolerance
 }
 
+// objectives returns the results by the log's own times. l may be nil.
+func (l *Logged) objectives() ObjectiveResults {
+	if l == nil {
+		return nil
+	}
+	return optional.Or(l.Objectives, nil)
+}
+
 // tableRows returns the rows on the log for the printed summary of s. They show E2E only if the log lacks TPOT.
 func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	if l == nil {
@@ -73,11 +84,18 @@ func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	}
 
 	opening := "measured:"
-	if p := l.Attainment; p != nil && p.Class != "" {
+	switch p := l.Attainment; {
+	case p == nil:
+	case s.Goodput != nil && s.Goodput.SLA.OnlyObjectives():
+		if p.Measured < 1 {
+			opening = human.Attainment(p.Measured) + " served" + human.InClass(p.Class) + ";"
+		}
+	case p.Class != "":
 		opening = p.format(s.LowestAttainment()) + "; in all classes,"
-	} else if p != nil {
+	default:
 		opening = p.format(s.Measured.Attainment()) + ","
 	}
+	opening = human.Join("; ", l.objectives().String(), opening)
 
 	rows := [][2]string{{"your log", opening + " median " + strings.Join(measured, " and ")}}
 	if verbose {

@@ -132,7 +132,7 @@ func (t *Tally) measureRow(r *Row) error {
 func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 	inWindow := &t.inWindow
 	if !inWindow.awaitsWindowStart() {
-		return g.moveTo(t.buckets[bucket].gaps, inWindow.window)
+		return t.sampleGaps(bucket, g)
 	}
 
 	copied := Gaps{
@@ -145,6 +145,21 @@ func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 	return nil
 }
 
+// sampleGaps moves gaps into the metrics of the window, whose start must be known.
+func (t *Tally) sampleGaps(bucket int32, g *Gaps) error {
+	var isMeasured func(endMs float64) bool
+	if w := t.inWindow.window; w != nil {
+		isMeasured = w.contains
+	}
+	if t.setup.SLA.LimitsGaps() {
+		g.Each(isMeasured, t.periods.addGaps)
+	}
+	if t.setup.OnGaps != nil {
+		g.Each(isMeasured, t.setup.OnGaps)
+	}
+	return g.moveTo(t.buckets[bucket].gaps, t.inWindow.window)
+}
+
 // measurePending measures the rows and gaps that have waited for the start of the window.
 func (t *Tally) measurePending() (err error) {
 	inWindow := &t.inWindow
@@ -152,7 +167,7 @@ func (t *Tally) measurePending() (err error) {
 		err = cmp.Or(err, t.sampleRow(&inWindow.pendingRows[i]))
 	}
 	for _, g := range inWindow.pendingGaps {
-		err = cmp.Or(err, g.moveTo(t.buckets[g.bucket].gaps, inWindow.window))
+		err = cmp.Or(err, t.sampleGaps(g.bucket, &g.Gaps))
 	}
 	inWindow.pendingRows, inWindow.pendingGaps = nil, nil
 	return err
@@ -173,6 +188,7 @@ func (t *Tally) sampleRow(r *Row) error {
 		inWindow.countIncomplete(r)
 		if inWindow.Lost > lostBefore {
 			t.quarters.add(r.ArrivalMs, false)
+			t.countInPeriods(r)
 		}
 		if class != nil {
 			class.profile = inWindow.profile
@@ -203,6 +219,7 @@ func (t *Tally) sampleRow(r *Row) error {
 		inWindow.countCompleted(r, t.setup.SLA)
 		t.commonStart.countCall(r, inWindow.Good > goodBefore)
 		t.quarters.add(r.ArrivalMs, inWindow.Good > goodBefore)
+		t.countInPeriods(r)
 		if class != nil {
 			class.countCompleted(r, t.setup.SLA)
 		}

@@ -57,7 +57,7 @@ func (s *SLA) allowsAnyWait(class string) bool {
 	if s == nil {
 		return true
 	}
-	b := s.For(class)
+	b := s.Limits(class)
 	return b.ITLMs != nil && b.TTFTMs == nil && b.E2EMs == nil && !s.BoundsTasks()
 }
 

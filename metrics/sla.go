@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -23,8 +24,9 @@ type SLA struct {
 	Slowdown   *float64 `yaml:"slowdown,omitempty" json:"slowdown,omitempty" doc:"maximum time of a task, as a multiple of its time alone on the fleet"`
 	// Attain is the attainment that a whole run needs to meet the SLO. It does not affect [SLA.Good].
 	Attain *float64 `yaml:"attain,omitempty" json:"attain,omitempty" doc:"share of the requests, and of the tasks, that must meet the SLO; unset: 0.99"`
-	// Classes is a pointer so that an SLA is comparable.
-	Classes *[]ClassSLA `yaml:"classes,omitempty" json:"classes,omitempty" doc:"a list of classes with their own SLO, in place of that for requests above"`
+	// Classes and Objectives are pointers so that an SLA is comparable.
+	Classes    *[]ClassSLA  `yaml:"classes,omitempty" json:"classes,omitempty" doc:"a list of classes with their own SLO, in place of that for requests above"`
+	Objectives *[]Objective `yaml:"objectives,omitempty" json:"objectives,omitempty" doc:"a list of limits on a percentile or the mean of a latency"`
 }
 
 // ClassSLA is an item of `sla.classes:`.
@@ -33,6 +35,8 @@ type ClassSLA struct {
 	TTFTMs *float64 `yaml:"ttft_ms" json:"ttft_ms,omitempty" doc:"maximum time to first token"`
 	TPOTMs *float64 `yaml:"tpot_ms" json:"tpot_ms,omitempty" doc:"maximum TPOT"`
 	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
+
+	Objectives *[]Objective `yaml:"objectives,omitempty" json:"objectives,omitempty" doc:"a list of limits on a percentile or the mean of a latency"`
 }
 
 func (c *ClassSLA) bounds() SLA {
@@ -55,7 +59,7 @@ func (s *SLA) Share() float64 {
 	return *s.Attain
 }
 
-// For returns the bounds for the requests of a class: its own, or else the common ones.
+// For returns the plain limits for the requests of a class: its own, or else the common ones.
 func (s *SLA) For(class string) SLA {
 	classes := s.OwnTargets()
 	for i := range classes {
@@ -70,13 +74,16 @@ func (s *SLA) For(class string) SLA {
 func (s *SLA) Validate() error {
 	var problems setting.Problems
 	s.checkBounds(&problems, "", "itl_ms")
+	checkObjectives(&problems, "", optional.Or(s.Objectives, nil))
 	invalid.CheckFraction(&problems, s.Share() > 0 && s.Share() <= 1, "attain", s.Share(), "above 0 and at most 1")
 
 	classes := s.OwnTargets()
 	for i, c := range classes {
 		key, bounds := fmt.Sprintf("classes.%d", i), c.bounds()
 		bounds.checkBounds(&problems, key+".", "tpot_ms")
-		if bounds == (SLA{}) {
+		objectives := optional.Or(c.Objectives, nil)
+		checkObjectives(&problems, key+".", objectives)
+		if bounds == (SLA{}) && len(objectives) == 0 {
 			noLimit := usererr.New("%s sets no latency limit", usererr.This).
 				Remedy("Give the class ttft_ms, tpot_ms or e2e_ms, or remove it.")
 			problems.Add(invalid.Setting(key, "no SLO", noLimit))
@@ -99,7 +106,7 @@ func (s *SLA) Validate() error {
 			"a finite slowdown of at least 1 (1.5 is half as long again)")
 	}
 
-	if len(classes) == 0 && s.For("") == (SLA{}) && !s.BoundsTasks() {
+	if len(classes) == 0 && s.Limits("") == (SLA{}) && !s.BoundsTasks() {
 		problems.Add(invalid.Setting("sla", "no SLO", s.missingLimitError()))
 	}
 	return problems.Err()
@@ -124,10 +131,10 @@ func (s *SLA) checkBounds(p *setting.Problems, prefix, tpotKey string) {
 	}
 }
 
-// Good reports whether a completed request is at or below every bound of its class. A request without
+// Good reports whether a completed request is at or below every plain limit of its class. A request without
 // tokens can only meet an end-to-end bound, measured to its end.
 func (s *SLA) Good(r *Row) bool {
-	if s.Classes != nil || s.BoundsTasks() {
+	if s.Classes != nil || s.Objectives != nil || s.BoundsTasks() {
 		bounds := s.For(r.Class)
 		return bounds == SLA{} || bounds.Good(r)
 	}

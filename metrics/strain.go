@@ -97,7 +97,7 @@ func (s *Summary) updateOverloadFindings() {
 // toleratesPeaks reports whether the run keeps up and meets its SLO, and no quarter of an hour is far worse.
 func (s *Summary) toleratesPeaks() bool {
 	reached := s.Goodput != nil && s.LowestAttainment() >= s.Goodput.SLA.Share()-attainmentTolerance
-	return reached && !s.Overloaded() && !s.Findings.Has("peak_missed")
+	return reached && !s.Objectives.Missed() && !s.Overloaded() && !s.Findings.Has("peak_missed")
 }
 
 // bucketOverloadFindings describes the worst period or the growing queue of each bucket.

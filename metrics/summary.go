@@ -58,11 +58,12 @@ type Summary struct {
 	Scaling          *Scaling // set in a simulation
 	Faults           *Faults
 	PerClass         []ClassSummary // by name
-	WorstQuarter     *Quarter       // set if the run has an SLO and its arrivals span more than a quarter of an hour
-	Expected         *Expected      // set in a simulation whose latency model has known errors
+	Objectives       ObjectiveResults
+	WorstQuarter     *Quarter  // set if the run has an SLO and its arrivals span more than a quarter of an hour
+	Expected         *Expected // set in a simulation whose latency model has known errors
 
-	// Meets reports whether the run reaches the required attainment without a growing or standing queue. It is set only
-	// for a whole run with an SLA.
+	// Meets reports whether the run reaches the required attainment and holds its objectives, without a growing or
+	// standing queue. It is set only for a whole run with an SLA.
 	Meets  *bool
 	Logged *Logged // set if a log with measured times is simulated at its own load
 

@@ -120,8 +120,15 @@ func (s *Summary) goodputFields() []jsonField {
 	if g == nil {
 		return nil
 	}
+
+	var budgetUsed *float64
+	if tightest := s.Objectives.Tightest(); tightest != nil {
+		budgetUsed = tightest.BudgetUsed
+	}
 	return []jsonField{
 		{"sla", &g.SLA},
+		{"objectives", omitIfZero{&s.Objectives}},
+		{"budget_used", omitIfZero{&budgetUsed}},
 		{"attainment", optionalOnRead{new(s.Attainment())}},
 		{"goodput_completed_requests", &g.Completed},
 		{"goodput_request_throughput_rps", &g.RequestRate},

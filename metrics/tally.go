@@ -18,6 +18,8 @@ type Setup struct {
 	// Classes maps each class that gets its own metrics to its number of calls in the trace. The key "" counts all
 	// other calls. It is nil for a run without classes.
 	Classes map[string]int
+	// OnGaps, if set, sees the measured gaps, as the visitor of [Gaps.Each] does.
+	OnGaps func(gapsMs, endsMs []float64, weight int64)
 }
 
 // Tally builds a [Summary] from ended rows and gaps. One goroutine feeds it, with rows in arrival
@@ -32,6 +34,7 @@ type Tally struct {
 	inWindow    windowTally
 	commonStart startTracker
 	quarters    quarterTracker
+	periods     *objectivePeriods
 	waits       waitSums
 	classes     map[string]*classTally // nil without classes
 
@@ -58,6 +61,7 @@ func NewTally(s Setup) *Tally {
 	for range s.Buckets {
 		t.buckets = append(t.buckets, newGroupTally(t.spill))
 	}
+	t.periods = newObjectivePeriods(s.SLA)
 	t.initClasses()
 	return t
 }

@@ -74,6 +74,10 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 
 	t.addFindings(s, run.Uses)
 	err := cmp.Or(t.fillClasses(s), t.fillLatencies(s, run.Uses))
+	if err == nil {
+		err = t.fillObjectives(s)
+		t.warnOfObjectivePeak(s)
+	}
 	s.updateOverloadFindings()
 	if err == nil {
 		s.Elapsed, err = t.elapsedMetrics(s)

@@ -12,7 +12,10 @@ import (
 const (
 	quarterMs          = 15 * 60_000
 	minQuarterRequests = 100 // a quarter with fewer does not count
+	minQuarterDip      = 0.1 // a quarter must be this much worse than the whole run to get a finding
 )
+
+var windowAdvice = advice.On("", "to meet the SLO in every such period, give sweep or recommend --window 15m")
 
 // Quarter is a quarter of an hour of arrivals: `worst_quarter` in summary.json.
 type Quarter struct {
@@ -67,7 +70,7 @@ func (q *quarterTracker) endQuarter() {
 // attainment hides that quarter. A run whose mean is below minMean is obviously failing, and needs no finding. A closed
 // loop has no peaks, so if its last quarter is the worst, the fleet may be falling behind permanently.
 func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
-	const minMean, minDip, rounding = 0.8, 0.1, 1e-12
+	const minMean, rounding = 0.8, 1e-12
 	q.endQuarter()
 	if s.Goodput == nil || q.numQuarters < 2 || q.worst == nil {
 		return
@@ -78,7 +81,7 @@ func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 
 	// The margin of half a quarter keeps rounding errors out of the comparison.
 	isLast := q.worst.StartMs > q.firstArrivalMs+float64((q.quarterIndex-0.5)*quarterMs)
-	switch hidden := mean >= minMean && mean-q.worst.Attainment >= minDip-rounding; {
+	switch hidden := mean >= minMean && mean-q.worst.Attainment >= minQuarterDip-rounding; {
 	case hidden && closedLoop && isLast:
 		s.Findings.Add("peak_missed",
 			"The last %s requests have an SLO attainment of only %s, against %s in the whole run, so this load may not be sustainable: %s.",
@@ -90,7 +93,7 @@ func (q *quarterTracker) addToSummary(s *Summary, closedLoop bool) {
 			"In the 15 minutes from %s, only %s of the %s requests meet the SLO, against %s in the whole run: %s.",
 			human.Clock(q.worst.StartMs), human.Attainment(q.worst.Attainment),
 			human.Count(float64(q.worst.Requests)), human.Attainment(mean),
-			advice.On("", "to meet the SLO in every such period, give sweep or recommend --window 15m"))
+			windowAdvice)
 	}
 }
 

@@ -74,6 +74,7 @@ type sameQuestion struct {
 	setup, rate, slo string
 	byWindows        bool // fleet is asked too
 	meets            bool
+	keepsUp          bool // only the latencies decide
 }
 
 func (q sameQuestion) check(t *testing.T) {
@@ -83,7 +84,10 @@ func (q sameQuestion) check(t *testing.T) {
 			t.Errorf("%s says %v, want %v", command, meets, q.meets)
 		}
 	}
-	const gate = "--fail-on attainment<99%,overload,would_not_start"
+	gate, explainsPass := "--fail-on attainment<99%,overload,would_not_start", "None of"
+	if hasObjectives := strings.Contains(q.slo, "_"); hasObjectives {
+		gate, explainsPass = "--fail-on slo", "The SLO is met"
+	}
 	setup := q.setup + " --slo " + q.slo
 	dir := filepath.Join(t.TempDir(), "run")
 	screen, passes := answerTo(t, "simulate", setup, "--rate", q.rate, gate, "--out", dir)
@@ -94,11 +98,19 @@ func (q sameQuestion) check(t *testing.T) {
 	says("report", strings.HasPrefix(screen, "The SLO is met"))
 	explained := jsonAnswer(t, "explain", dir)
 	says("explain", explained.Get("meets").Value())
-	says("the first sentence of explain", strings.HasPrefix(explained.Get("text").Str, "None of"))
+	says("the first sentence of explain", strings.HasPrefix(explained.Get("text").Str, explainsPass))
+
+	if q.keepsUp {
+		otherDir := filepath.Join(t.TempDir(), "other")
+		answerTo(t, "simulate", q.setup, "--rate", q.rate, "--slo max_e2e<=1ms --out", otherDir)
+		says("explain under another SLO", jsonAnswer(t, "explain", otherDir, "--slo", q.slo).Get("meets").Value())
+	}
 
 	listed := jsonAnswer(t, "sweep", setup, "--vary rate="+q.rate)
 	says("a sweep of the rate", listed.Get("rows.0.meets").Value())
-	says("the findings of a sweep", !strings.Contains(listed.Get("findings.#.code").Raw, "overload") && !listed.Get("knees.0.would_not_start").Bool())
+	if !q.keepsUp {
+		says("the findings of a sweep", !strings.Contains(listed.Get("findings.#.code").Raw, "overload") && !listed.Get("knees.0.would_not_start").Bool())
+	}
 	says("a sweep of the fleet", jsonAnswer(t, "sweep", setup, "--rate", q.rate, "--vary instances=1").Get("rows.0.meets").Value())
 	searched := jsonAnswer(t, "sweep", setup, "--vary rate="+q.rate+",max")
 	for _, meets := range searched.Get(`points.#(purpose=="given")#.meets`).Array() {
@@ -135,6 +147,19 @@ func TestAllCommandsAgree(t *testing.T) {
 			}
 		}
 	}
+
+	// At this rate, most requests have a TTFT between 0.5 s and 1.5 s, and every gap is 0.5 s.
+	for _, q := range []sameQuestion{
+		{slo: "median_ttft<=3s,mean_e2e<=4s,p99_itl<=600ms", meets: true},
+		{slo: "median_ttft<=400ms"},
+		{slo: "mean_ttft<=400ms"},
+		{slo: "ttft<=5s,p99_itl<=400ms"},
+	} {
+		q.setup, q.rate = log+" "+fixedServer, "8"
+		q.byWindows, q.keepsUp = true, true
+		t.Run(q.slo, q.check)
+	}
+
 	const tooLongAContext = " --gpu l4 --model llama-3.1-8b --set engine.max_model_len=131072"
 	t.Run("would not start", sameQuestion{setup: log + tooLongAContext, rate: "1", slo: "ttft<=5s", byWindows: true}.check)
 }

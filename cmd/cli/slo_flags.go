@@ -28,7 +28,7 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 
 	targetsByClass := map[string][]string{}
 	cmd.Flags().Func("slo",
-		"latency `SLO` for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks",
+		"latency `SLO`, such as \"ttft<=800ms,tpot<=40ms\" for each request, \"p95_ttft<=2s,p99_itl<=50ms,mean_tps>=25\" for statistics, \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks",
 		func(list string) (err error) {
 			class := ""
 			for target := range strings.SplitSeq(list, ",") {
@@ -53,7 +53,7 @@ const itlAnnotation = "itl"
 func sloFindings(flags *pflag.FlagSet) (findings metrics.Findings) {
 	for _, target := range flags.Lookup("slo").Annotations[itlAnnotation] {
 		findings.Add("itl_is_mean",
-			"The SLO %s limits each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps of a simulation or a replay with --fail-on 'p99_itl>…'.",
+			"The SLO %s limits each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, or limit the gaps with a statistic such as p99_itl.",
 			target)
 	}
 	return findings
@@ -69,24 +69,25 @@ func parseSLOTargets(targetsByClass map[string][]string) (*metrics.SLA, error) {
 		if err != nil {
 			return nil, err
 		}
-		ttft := targets["ttft_ms"]
-		tpot := targets["itl_ms"]
-		e2e := targets["e2e_ms"]
-		makespan, slowdown := targets["makespan_ms"], targets["slowdown"]
 
 		switch {
 		case class == "":
-			*sla = metrics.SLA{TTFTMs: ttft, ITLMs: tpot, E2EMs: e2e, MakespanMs: makespan, Slowdown: slowdown}
-		case makespan != nil || slowdown != nil:
+			sla = targets
+		case targets.LimitsGaps():
+			return nil, usererr.New("a statistic of itl covers the gaps of all requests, so it cannot follow the class %q",
+				class).
+				Remedy("Put it before any class, or limit a statistic of tpot for the class.")
+		case targets.BoundsTasks():
 			return nil, usererr.New("makespan and slowdown apply to all tasks, so they cannot follow the class %q",
 				class).
 				Remedy("Put them before any class, or in an --slo of their own.")
 		default:
 			sla.Classes = new(append(sla.OwnTargets(), metrics.ClassSLA{
-				Name:   class,
-				TTFTMs: ttft,
-				TPOTMs: tpot,
-				E2EMs:  e2e,
+				Name:       class,
+				TTFTMs:     targets.TTFTMs,
+				TPOTMs:     targets.ITLMs,
+				E2EMs:      targets.E2EMs,
+				Objectives: targets.Objectives,
 			}))
 		}
 	}
@@ -119,6 +120,10 @@ func (f failOn) validate(sla *metrics.SLA) error {
 	for _, c := range f {
 		if c.NeedsSLO() && sla == nil {
 			return missingSLOError(fmt.Sprint("--fail-on ", c))
+		}
+		if c.NeedsSLO() && !c.IsVerdict() && sla.OnlyObjectives() {
+			return usererr.New("--fail-on %v counts the requests within plain limits, but the SLO limits only statistics", c).
+				Remedy("Use --fail-on slo.")
 		}
 	}
 	return nil

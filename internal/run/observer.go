@@ -59,6 +59,9 @@ func (o *observer) Gaps(in *cluster.Instance, g *metrics.Gaps) error {
 	if err := o.files.Flush(); err != nil {
 		return err
 	}
+	if o.options.Gaps != nil {
+		g.Each(nil, o.options.Gaps)
+	}
 	if o.tally == nil {
 		g.Discard()
 		return nil

@@ -59,6 +59,9 @@ type Options struct {
 
 	// Task, if set, sees each task that is checked against the bounds for tasks.
 	Task func(startMs float64, good bool)
+	// Gaps sees all gaps between tokens, and MeasuredGaps those that end inside the measured window. Either
+	// may be nil. They are visitors for [metrics.Gaps.Each].
+	Gaps, MeasuredGaps func(gapsMs, endsMs []float64, weight int64)
 
 	Variation Variation            // how the traffic is changed
 	Draws     *frommeans.DrawCache // shares assumed traffic with other runs; it may be nil
@@ -147,13 +150,14 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 		closedLoop := files.Trace != nil && plan.Arrival.Mode == workload.ModeConcurrency && plan.Arrival.Rate == nil
 		s.observer.tally = metrics.NewTally(metrics.Setup{
 			Buckets: files.Routing.Buckets, SLA: plan.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes,
+			OnGaps: s.options.MeasuredGaps,
 		})
 		s.closers = append(s.closers, s.observer.tally.Close)
 	}
 
 	isServer := files.Trace == nil
 	s.ledger = &metrics.Ledger{KeepTokens: isServer || s.options.TokenMs || s.observer.files.NeedsTokens()}
-	s.ledger.NoGaps = s.options.NoGaps || s.options.rowsOnly
+	s.ledger.NoGaps = s.options.NoGaps || (s.options.rowsOnly && s.options.Gaps == nil)
 	if err := s.newBuckets(); err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ type missBudget struct {
 
 	minDeadlineMs float64 // the shortest bound on the time to the first token
 	maxCalls      int     // the most calls that the run can send
+	maxGaps       float64 // the most gaps between their tokens, or +Inf
 
 	// callRate is set only if the run repeats its tasks for a fixed time, in which case maxCalls is no bound.
 	callRate *rateTracker
@@ -30,6 +31,9 @@ type missBudget struct {
 	windowStartMs, windowEndMs float64
 	emittedCounts              outcomeCounts
 	mostlyTPOT                 bool // most misses that aborted the trial exceeded the TPOT limit
+
+	objectives      *certainCosts            // of the emitted calls and gaps
+	missedObjective *metrics.ObjectiveResult // set if an objective aborted the trial
 }
 
 // outcomeCounts counts the calls whose outcome is already certain.
@@ -51,10 +55,11 @@ func newMissBudget(spec *Spec, abort func()) *missBudget {
 		sla:           plan.SLA,
 		target:        spec.Target,
 		abort:         abort,
-		minDeadlineMs: deadlineMs(plan.SLA, ""),
+		minDeadlineMs: deadlineMs(plan.SLA.Limits("")),
+		objectives:    newCertainCosts(plan.SLA),
 	}
 	for _, class := range plan.SLA.OwnTargets() {
-		b.minDeadlineMs = min(b.minDeadlineMs, deadlineMs(plan.SLA, class.Name))
+		b.minDeadlineMs = min(b.minDeadlineMs, deadlineMs(plan.SLA.Limits(class.Name)))
 	}
 
 	arrival := &plan.Arrival
@@ -72,21 +77,24 @@ func (b *missBudget) begin(s *run.Simulation) {
 	p := s.Plan()
 	b.simulation = s
 	b.maxCalls = min(s.Calls(), *cmp.Or(p.Limits.Requests, new(math.MaxInt)))
+	b.maxGaps = float64(s.OutputTokens())
 	if p.Arrival.Profile != nil {
+		b.maxGaps = math.Inf(1)
 		b.callRate = &rateTracker{}
 	}
 	b.allCallsMeasured = p.Window == metrics.Window{} && p.Arrival.Profile == nil && p.Arrival.SnapshotSeed == nil
 }
 
-// deadlineMs returns the time after its arrival by which a call of a class needs its first token.
-func deadlineMs(sla *metrics.SLA, class string) float64 {
-	bounds, never := sla.For(class), math.Inf(1)
+// deadlineMs returns the time after its arrival by which a call with these bounds needs its first token.
+func deadlineMs(bounds metrics.SLA) float64 {
+	never := math.Inf(1)
 	return min(*cmp.Or(bounds.TTFTMs, &never), *cmp.Or(bounds.E2EMs, &never))
 }
 
 func (b *missBudget) addRow(r *metrics.Row) {
 	if b.locateWindow() {
 		b.countCall(&b.emittedCounts, r)
+		b.addEnded(b.objectives, r)
 	}
 }
 
@@ -108,7 +116,6 @@ func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
 		counts.tpotMisses++
 	}
 
-	isInWindow := r.ArrivalMs > b.windowStartMs && r.EndMs < b.windowEndMs
 	switch {
 	case r.EndMs < b.windowStartMs:
 		if missed {
@@ -117,9 +124,13 @@ func (b *missBudget) countCall(counts *outcomeCounts, r *metrics.Row) {
 		if r.Status == metrics.Completed {
 			counts.warmUpCompletions++
 		}
-	case missed && (b.allCallsMeasured || isInWindow):
+	case missed && b.isSurelyMeasured(r):
 		counts.windowMisses++
 	}
+}
+
+func (b *missBudget) isSurelyMeasured(r *metrics.Row) bool {
+	return b.allCallsMeasured || (r.ArrivalMs > b.windowStartMs && r.EndMs < b.windowEndMs)
 }
 
 // abortIfExhausted aborts the trial if its target is out of reach. It includes the misses that have not been emitted
@@ -138,13 +149,19 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 
 	// Count on a copy, because addRow counts each of these calls again when the run emits it.
 	counts, inWarmUp := b.emittedCounts, nowMs < b.windowStartMs
+	costs := b.objectives.clone()
 	ledger.Held(func(r *metrics.Row) bool {
+		if r.Status == metrics.Open && r.Admissions == 0 {
+			b.addWaiting(costs, r, nowMs)
+		}
+
 		waitedMs := nowMs - r.ArrivalMs
-		overdue := r.Admissions == 0 && waitedMs > deadlineMs(b.sla, r.Class)
+		overdue := r.Admissions == 0 && waitedMs > deadlineMs(b.sla.For(r.Class))
 		switch {
 		case r.Status != metrics.Open:
 			if r.Handoff == nil { // the times of a hand-off are complete only when it is emitted
 				b.countCall(&counts, r)
+				b.addEnded(costs, r)
 			}
 		case overdue && b.allCallsMeasured:
 			counts.ttftMisses++
@@ -167,6 +184,10 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 	overloaded := b.smoothArrivals && !reaches(maxCalls*(1-b.windowStartMs/b.windowEndMs), counts.warmUpMisses)
 	if overloaded || !reaches(maxCalls-float64(counts.warmUpCompletions), counts.windowMisses) {
 		b.mostlyTPOT = counts.tpotMisses > counts.ttftMisses
+		b.abort()
+	} else if missed := b.exhaustedObjective(costs, maxCalls, float64(counts.warmUpCompletions)); missed != nil {
+		b.missedObjective = missed
+		b.mostlyTPOT = missed.LimitsDecoding()
 		b.abort()
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -116,11 +117,9 @@ func (r *Runner) Count() {
 	}
 }
 
-// Rows runs a plan without scoring or storing a trial. It calls onRow for each request and onTask for each scored task,
-// and returns the time of the last event.
-func (r *Runner) Rows(
-	ctx context.Context, p *run.Plan, t trace.Trace, onRow func(*metrics.Row), onTask func(startMs float64, good bool),
-) (float64, error) {
+// Rows runs a plan only for the observers in o, without scoring or storing a trial. It returns the time of the last
+// event.
+func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, o run.Options) (float64, error) {
 	release, err := r.admit(ctx, &Spec{Plan: p, Trace: t})
 	if err != nil {
 		return 0, err
@@ -128,12 +127,9 @@ func (r *Runner) Rows(
 	defer release()
 	defer r.Count()
 
-	end, err := run.Rows(ctx, p, t, run.Options{
-		Workers: 1,
-		Row:     onRow,
-		Task:    onTask,
-		Draws:   r.sharedTraffic,
-	})
+	o.Workers = 1
+	o.Draws = r.sharedTraffic
+	end, err := run.Rows(ctx, p, t, o)
 	return end.ClockMs, cmp.Or(ctx.Err(), input.CheckUnchanged(), err)
 }
 
@@ -254,6 +250,16 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 		}
 	}
 
+	if spec.Plan.SLA.LimitsGaps() {
+		options.NoGaps = false
+		options.MeasuredGaps = func(gapsMs, endsMs []float64, weight int64) {
+			scorer.objectives.addGaps(gapsMs, endsMs, weight)
+			if budget != nil {
+				budget.objectives.inWindow.AddGaps(gapsMs, weight)
+			}
+		}
+	}
+
 	if spec.Today {
 		scorer.loggedSample, err = measurement.NewSample(spec.Trace, spec.Plan.SLA)
 		if err != nil {
@@ -291,6 +297,9 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 			fmt.Sprintf("more than %.4g %% of the requests missed the SLO", 100*(1-spec.Target.Attain))
 		trial.Calls = len(scorer.calls)
 		trial.MostlyTPOT = budget != nil && budget.mostlyTPOT
+		if budget != nil && budget.missedObjective != nil {
+			trial.Reason = budget.missedObjective.Label() + " exceeded " + human.Bound(budget.missedObjective.LimitMs)
+		}
 	default:
 		trial, err = scorer.Trial(spec.Digest, result.Summary)
 	}

@@ -58,17 +58,21 @@ type Scorer struct {
 	calls  []scoredCall
 	tasks  []scoredCall // tasks with a bound, with their start as arrivalMs; only for a target with windows
 
+	objectives   *objectiveScorer
 	loggedSample *measurement.Sample // nil unless the run is compared with the measured times of its trace
 }
 
 // NewScorer returns the scorer of a run with an SLA, which may be nil.
 func NewScorer(sla *metrics.SLA, target *study.Target) *Scorer {
-	return &Scorer{sla: sla, target: target}
+	return &Scorer{sla: sla, target: target, objectives: newObjectiveScorer(sla, target)}
 }
 
 // Add counts a request that has ended.
 func (s *Scorer) Add(r *metrics.Row) {
 	s.calls = append(s.calls, scoredCall{r.ArrivalMs, r.EndMs, r.InputTokens, missesOf(s.sla, r)})
+	if s.objectives != nil {
+		s.objectives.add(r)
+	}
 	if s.loggedSample != nil {
 		s.loggedSample.Add(r)
 	}
@@ -108,6 +112,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 	}
 
 	trial.Load = summary.Load
+	trial.Objectives = summary.Objectives
 	trial.Queue = summary.Queue
 	trial.Saturated = summary.Saturation.State != nil && *summary.Saturation.State
 	trial.Misses.NotCompleted = measured.Lost + measured.Clipped
@@ -132,7 +137,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 	}
 
 	lowest := summary.LowestAttainment()
-	if summary.Findings.Has("peak_missed") {
+	if q := summary.WorstQuarter; summary.Findings.Has("peak_missed") && q != nil && q.Attainment < summary.Measured.Attainment() {
 		trial.MissedPeak = summary.WorstQuarter
 	}
 
@@ -169,6 +174,9 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 		}
 	}
 	trial.Lowest, trial.LongPrompts = &lowest, new(longPrompts.attainment())
+	if s.objectives != nil {
+		s.objectives.score(trial, summary, minLongPrompt)
+	}
 	return trial, nil
 }
 

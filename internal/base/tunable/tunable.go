@@ -117,5 +117,8 @@ func TokenBudget(backend string) (key string, shared bool) {
 // TokenBudgets returns the budgets for one rank that are worth a trial, in ascending order.
 func TokenBudgets() []int { return []int{512, 2048, 8192} }
 
+// ShortGapBudget is one more budget to try if the SLO limits single gaps, since a gap lasts as long as a forward pass.
+const ShortGapBudget = 256
+
 // SearchOrigin is the origin of the values that a search assigns.
 const SearchOrigin = "the search"

@@ -3,6 +3,7 @@ package recommend
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -161,11 +162,8 @@ func checkQuestion(q *Question) error {
 		classes = append(classes, c.Name)
 	}
 	for _, class := range classes {
-		if limits := sla.For(class); limits.TTFTMs == nil && limits.E2EMs == nil &&
-			limits.ITLMs != nil && !sla.BoundsTasks() {
-			return usererr.New("the SLO %v needs a limit on ttft or e2e as well", limits).
-				Because("a fleet could meet it while requests wait for minutes").
-				Advise("", "Add one, such as --slo 'ttft<=2s,tpot<=%vms'.", *limits.ITLMs)
+		if err := checkWaitIsLimited(sla, class); err != nil {
+			return err
 		}
 	}
 
@@ -196,4 +194,27 @@ var commonSections = []string{"trace", "arrival", "limits", "sla", "metrics", "c
 func MayVary(key string) bool {
 	isCommon := slices.ContainsFunc(commonSections, func(section string) bool { return keys.Within(key, section) })
 	return !isCommon && !strings.HasSuffix(key, ".num_instances")
+}
+
+// checkWaitIsLimited refuses the SLO of a class if it limits only the tokens after the first.
+func checkWaitIsLimited(sla *metrics.SLA, class string) error {
+	classSLO, objectives := sla.For(class), sla.ObjectivesFor(class)
+	if sla.OwnTargets() != nil { // a limit on gaps is for all classes, which have limits of their own
+		objectives = slices.DeleteFunc(slices.Clone(objectives), metrics.Objective.LimitsGaps)
+	}
+	classSLO.Objectives = &objectives
+
+	limits := classSLO.Limits("")
+	if limits.TTFTMs != nil || limits.E2EMs != nil || limits.ITLMs == nil || sla.BoundsTasks() {
+		return nil
+	}
+
+	targets := fmt.Sprintf("ttft<=2s,tpot<=%.6gms", *limits.ITLMs)
+	if len(objectives) > 0 {
+		o := objectives[0]
+		targets = fmt.Sprintf("p95_ttft<=2s,%s_%s<=%.6gms", o.Statistic, o.Metric, o.LimitMs)
+	}
+	return usererr.New("the SLO %v needs a limit on ttft or e2e as well", classSLO).
+		Because("a fleet could meet it while requests wait for minutes").
+		Advise("", "Add one, such as --slo '%s'.", targets)
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -178,28 +179,33 @@ func checkLaterTraffic(
 
 // describeMiss says how a run has missed the target, or why it could not run.
 func describeMiss(o *search.Outcome) string {
+	attainment := optional.Or(o.Attainment, math.NaN())
 	switch {
 	case o.Status != study.OK:
 		return "it cannot run: " + o.Reason
+	case o.Objectives.Missed():
+		return o.Objectives.Tightest().String()
+	case o.Saturated && o.Objectives != nil:
+		return "its queue keeps growing"
 	case o.Saturated:
-		return "its attainment is " + human.Attainment(o.Attained()) + " and its queue keeps growing"
-	case o.Lowest != nil && *o.Lowest < o.Attained():
+		return "its attainment is " + human.Attainment(attainment) + " and its queue keeps growing"
+	case o.Lowest != nil && *o.Lowest < attainment:
 		return "the attainment of its worst window or class is " + human.Attainment(*o.Lowest)
 	}
-	return "its attainment is " + human.Attainment(o.Attained())
+	return "its attainment is " + human.Attainment(attainment)
 }
 
 // longPromptFindings warns if the misses that the target allows fall mostly on the longest prompts, as they often do in
 // the cheapest fleet.
 func longPromptFindings(scope *space.Scope, best *search.Outcome) (findings metrics.Findings) {
-	if best.SacrificesLongPrompts(&scope.Lab.Target) {
-		remedy := advice.On("sla.attain", "If they matter, raise --attain, or give them a class with its own SLO.")
+	if sacrifice := best.LongPromptSacrifice(&scope.Lab.Target); sacrifice != "" {
+		remedy := advice.On("sla.attain", "%s, or give them a class with its own SLO.", best.LongPromptRemedy())
 		if best.Load != nil && best.Load.Assumed != nil {
-			remedy.Text = "If they matter, raise --attain. " + frommeans.SpreadAdvice.Text
+			remedy.Text = best.LongPromptRemedy() + ". " + frommeans.SpreadAdvice.Text
 		}
 		findings.Add("long_prompts",
-			"This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, have an SLO attainment of only %s. %s",
-			human.Count(float64(scope.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts), remedy)
+			"This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, have %s. %s",
+			human.Count(float64(scope.Traffic.PromptQuantile(0.95))), sacrifice, remedy)
 	}
 	return findings
 }

@@ -5,10 +5,13 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
@@ -56,7 +59,7 @@ func (tb *TrialBuilder) Thinning(t trace.Trace, cfg *config.Config) int {
 	switch {
 	case !tb.Excerpts, !playsWholeTrace || !isOpenLoop || cfg.SLA == nil:
 	case frommeans.IsJob(&arrival):
-		if ms := cmp.Or(cfg.SLA.MakespanMs, cfg.SLA.E2EMs); ms != nil && cfg.SLA.OwnTargets() == nil {
+		if ms := cmp.Or(cfg.SLA.MakespanMs, cfg.SLA.Limits("").E2EMs); ms != nil && cfg.SLA.OwnTargets() == nil {
 			thinning = *ms / jobExcerptMs
 		}
 	case arrival.DrawnArrivals() == nil && report.Untimed == 0 && spanMs < maxLogMs:
@@ -84,6 +87,12 @@ func ForExcerpt(b *config.Base, thinning int) *config.Base {
 			shorter = append(shorter, newAssignment(key, int64(math.Ceil(*bounds[i]/float64(thinning)))))
 		}
 	}
+	for i, o := range c.SLA.ObjectivesFor("") {
+		if !o.LimitsDecoding() {
+			key := fmt.Sprintf("sla.objectives.%d.limit_ms", i)
+			shorter = append(shorter, newAssignment(key, int64(math.Ceil(o.LimitMs/float64(thinning)))))
+		}
+	}
 	if calls := c.Limits.Requests; calls != nil {
 		shorter = append(shorter, newAssignment("limits.requests", *calls/thinning))
 	}
@@ -108,12 +117,81 @@ func (m missesByPart) attainment() float64 {
 	return 1 - max(m[samplePart], m[peakPart]) - m[burstsPart]
 }
 
+// objectivesByPart holds the results of the objectives in each part of an excerpt, and the part's share of the log.
+type objectivesByPart [3]struct {
+	results metrics.ObjectiveResults
+	share   float64
+}
+
+// estimate returns the results for the whole log, whose costs add up as misses do.
+func (parts *objectivesByPart) estimate() (results metrics.ObjectiveResults) {
+	for _, part := range parts {
+		results = slo.Worst(results, part.results)
+	}
+
+	for i := range results {
+		r := &results[i]
+		if r.Percent() == 100 { // a maximum is that of the worst part, however small
+			continue
+		}
+
+		var used missesByPart
+		for j, part := range parts {
+			if inPart := part.results.Find(*r); inPart != nil {
+				used[j] = float64(part.share * optional.Or(inPart.BudgetUsed, 0))
+			}
+		}
+		*r = optional.Or(parts[samplePart].results.Find(*r), *r)
+		r.BudgetUsed = new(1 - used.attainment())
+
+		// The sample's percentile stands for the log's, unless the other parts turn the verdict.
+		switch {
+		case r.ValueMs == nil:
+		case r.IsMean():
+			r.ValueMs = new(*r.BudgetUsed * r.LimitMs)
+		case r.Missed() != (*r.ValueMs > r.LimitMs):
+			r.ValueMs = nil
+		}
+	}
+	return results
+}
+
+// burstsMatter reports whether the bursts alone use a quarter of some budget.
+func (parts *objectivesByPart) burstsMatter() bool {
+	tightest := parts[burstsPart].results.Tightest()
+	return tightest != nil && parts[burstsPart].share*optional.Or(tightest.BudgetUsed, 0) > 0.25
+}
+
+// withWholeDeadlines undoes [ForExcerpt] in the results of a batch job's objectives, so that they estimate the job's.
+func (tb *TrialBuilder) withWholeDeadlines(t *study.Trial) *study.Trial {
+	if t == nil || t.Objectives == nil || !t.Load.IsJob() {
+		return t
+	}
+
+	whole := *t
+	whole.Objectives = slices.Clone(t.Objectives)
+	for i := range whole.Objectives {
+		r := &whole.Objectives[i]
+		for _, o := range tb.Target.SLA.ObjectivesFor(r.Class) {
+			if o.Name() == r.Name() && !o.LimitsDecoding() {
+				r.ValueMs = optional.Finite(optional.Or(r.ValueMs, math.NaN()) * o.LimitMs / r.LimitMs)
+				r.Objective = o
+			}
+		}
+	}
+	return &whole
+}
+
 // RunExcerpt estimates the trial of a point from the parts of a [transform.Excerpt]. It returns the trial of the
 // sample, with the attainments of all parts together. If thinning is 0 or the traffic is assumed, it just calls
 // [TrialBuilder.Run].
 func (tb *TrialBuilder) RunExcerpt(ctx context.Context, point *Point, thinning int, abort bool) (*study.Trial, error) {
-	if thinning == 0 || point.Plan.Assumed != nil {
+	if thinning == 0 {
 		return tb.Run(ctx, point, abort)
+	}
+	if point.Plan.Assumed != nil {
+		t, err := tb.Run(ctx, point, abort)
+		return tb.withWholeDeadlines(t), err
 	}
 	excerpt, err := tb.excerptOf(point, thinning)
 	if err != nil {
@@ -122,12 +200,13 @@ func (tb *TrialBuilder) RunExcerpt(ctx context.Context, point *Point, thinning i
 
 	var combined study.Trial
 	var overall, lowest missesByPart
+	var objectives objectivesByPart
 	for i, part := range []transform.Part{
 		samplePart: excerpt.Sample,
 		peakPart:   excerpt.Peak,
 		burstsPart: excerpt.Bursts,
 	} {
-		hasFailed := !tb.Target.Reaches(1 - lowest[samplePart])
+		hasFailed := !tb.Target.Reaches(1-lowest[samplePart]) || objectives.estimate().Missed()
 		isEmpty := i != samplePart && part.Share == 0
 		if isEmpty || (i == peakPart && hasFailed) { // the peak can only lower the estimate of the sample
 			continue
@@ -146,22 +225,24 @@ func (tb *TrialBuilder) RunExcerpt(ctx context.Context, point *Point, thinning i
 		}
 		overall[i] = float64(part.Share * (1 - *t.Attainment))
 		lowest[i] = float64(part.Share * (1 - *t.Lowest))
+		objectives[i].results, objectives[i].share = t.Objectives, part.Share
 	}
 
 	combined.Attainment = new(overall.attainment())
 	combined.Lowest = new(lowest.attainment())
+	combined.Objectives = objectives.estimate()
 
 	// With a scale above 1, chance decides how many copies of a task fall into a short burst. If the bursts matter and
 	// the log is small enough to be in memory, a pass is therefore confirmed on the whole log.
 	hasCopies := *cmp.Or(point.Plan.Arrival.Scale, new(1.0)) > 1
-	burstsMatter := lowest[burstsPart] > (1-tb.Target.Attain)/4
+	burstsMatter := lowest[burstsPart] > (1-tb.Target.Attain)/4 || objectives.burstsMatter()
 	if hasCopies && burstsMatter && combined.Meets(&tb.Target) && point.trace.Report().Rows <= maxSmallRows {
 		fullTrial, err := tb.Run(ctx, point, false)
 		if err != nil || !fullTrial.Meets(&tb.Target) {
 			return fullTrial, err
 		}
 	}
-	return &combined, nil
+	return tb.withWholeDeadlines(&combined), nil
 }
 
 // excerptOf returns the excerpt of a point's trace, which is made once.

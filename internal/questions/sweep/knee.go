@@ -34,7 +34,8 @@ func hasIdleSlots(axes []string, r *study.Row) bool {
 // axis, so that a higher limit may pass.
 func lacksSlots(axes []string, r *study.Row, target *study.Target) bool {
 	f := r.Facts(target)
-	return variesCap(axes, r) && *r.Load.HeldTasks > 0 && f.Overloaded && target.Reaches(f.Lowest)
+	isFastEnough := target.Reaches(f.Lowest) && !r.Objectives.Missed()
+	return variesCap(axes, r) && *r.Load.HeldTasks > 0 && f.Overloaded && isFastEnough
 }
 
 // findKnees returns the knee of each series, which is a group of rows that differ only in the last axis. It also
@@ -125,11 +126,11 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 	if isProbe := r.Purpose != study.Given && r.Saturated; isProbe {
 		findings = slices.DeleteFunc(findings, slo.DescribesStrain)
 	}
-	if r.Meets(target) && r.SacrificesLongPrompts(target) {
+	if sacrifice := r.LongPromptSacrifice(target); sacrifice != "" && r.Meets(target) {
 		findings.Add("long_prompts",
-			"This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have an SLO attainment of only %s. %s.",
-			human.Attainment(*r.LongPrompts),
-			advice.On("sla.attain", "If they matter, raise --attain, or give them a class with its own SLO"))
+			"This fleet meets the SLO by sacrificing its longest prompts: the longest 5 %% have %s. %s.",
+			sacrifice,
+			advice.On("sla.attain", "%s, or give them a class with its own SLO", r.LongPromptRemedy()))
 	}
 	if r.Unreached {
 		findings.Join(Shortfall(r.Trial)...)

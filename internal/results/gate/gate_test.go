@@ -12,12 +12,12 @@ import (
 
 func TestTargetsInAnySpelling(t *testing.T) {
 	for _, list := range []string{"ttft<=800ms,tpot<=40ms", "TTFT ≤ 0.8 s, itl<40", "tpot:40000us,ttft_ms=800"} {
-		if got, err := ParseSLO(list); err != nil || *got["ttft_ms"] != 800 || *got["itl_ms"] != 40 {
+		if got, err := ParseSLO(list); err != nil || *got.TTFTMs != 800 || *got.ITLMs != 40 {
 			t.Errorf("%s: %v, %v", list, got, err)
 		}
 	}
 	for list, want := range map[string]string{
-		"ttft": "in quotes", "ttft>1": "Write 'ttft<=1'", "p99_ttft<1": "--fail-on", "tpot<1,itl<2": "second limit", "e2e<1%": "a time",
+		"ttft": "in quotes", "ttft>1": "Write 'ttft<=1'", "p99_queue<1": "p95_ttft", "tpot<1,itl<2": "second limit", "e2e<1%": "a time",
 	} {
 		if _, err := ParseSLO(list); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v", list, err)
@@ -31,7 +31,7 @@ func TestATargetMayNameAClassAndTakeMinutes(t *testing.T) {
 	} {
 		class, rest := CutClass(target)
 		got, err := ParseSLO(rest)
-		if class != want || err != nil || *got["e2e_ms"] != 600_000 {
+		if class != want || err != nil || *got.E2EMs != 600_000 {
 			t.Errorf("%s: class %q, %v, %v", target, class, got, err)
 		}
 	}

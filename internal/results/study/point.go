@@ -39,9 +39,10 @@ type Point struct {
 	Status  Status   `json:"status"`
 	Reason  string   `json:"reason,omitempty"`
 	// Meets is nil for a trial that is refused, or that has not missed the target but did not reach its load.
-	Meets      *bool    `json:"meets"`
-	Overloaded bool     `json:"overloaded,omitempty"` // the trial misses the target whatever its attainment
-	Attainment *float64 `json:"attainment"`
+	Meets      *bool                    `json:"meets"`
+	Overloaded bool                     `json:"overloaded,omitempty"` // the trial misses the target whatever its attainment
+	Attainment *float64                 `json:"attainment"`
+	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
 	Latency
 	GPUs          *float64          `json:"gpus"`
 	USDPerHour    *float64          `json:"usd_per_hour"`
@@ -76,6 +77,7 @@ func (r *Row) Point(target *Target) Point {
 		ReasonAdvice:  r.ReasonAdvice,
 		Meets:         r.meetsTarget(target),
 		Attainment:    r.Attainment,
+		Objectives:    r.Objectives,
 		Latency:       r.LatencyAt(target),
 		Overloaded:    r.Verdict(target) == slo.Overloaded,
 		GPUs:          r.GPUs,

@@ -101,9 +101,10 @@ type Fleet struct {
 	Job *Job `json:"job,omitempty"` // nil unless a fixed amount of work was there from the start
 
 	// These are as in [Score].
-	Lowest     *float64         `json:"lowest_attainment"`
-	MissedPeak *metrics.Quarter `json:"missed_peak,omitempty"`
-	Logged     *metrics.Logged  `json:"logged,omitempty"`
+	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
+	Lowest     *float64                 `json:"lowest_attainment"`
+	MissedPeak *metrics.Quarter         `json:"missed_peak,omitempty"`
+	Logged     *metrics.Logged          `json:"logged,omitempty"`
 
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 	Features    []string             `json:"features,omitempty"`    // what the user's configuration turns on, for people
@@ -164,6 +165,8 @@ type Confirmation struct {
 	Holds      bool     `json:"holds"`
 	SpanMs     float64  `json:"span_ms"`
 	Attainment *float64 `json:"attainment"`
+
+	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"` // as in [Score]
 
 	// Lowest is the lowest attainment of the classes and the windows that the target names.
 	Lowest    *float64 `json:"lowest_attainment"`
@@ -237,6 +240,7 @@ type Load struct {
 	Lowest     *float64 `json:"lowest_attainment"` // as in [Score]
 	Meets      bool     `json:"meets"`
 	Latency
+	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"` // as in [Score]
 	// Repeated reports that the metrics come from the repeated traffic, because the load fails only there.
 	Repeated bool `json:"repeated,omitempty"`
 }

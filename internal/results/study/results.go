@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Member is a member of a JSON object.
@@ -136,6 +137,9 @@ const ReuseColumn = summarykey.CacheHitRatio
 // LowestColumn follows the summary's metrics in results.csv. It holds [Score].Lowest.
 const LowestColumn = "lowest_attainment"
 
+// BudgetColumn follows it in trials with objectives. Unlike the summary's figure, it covers the target's windows.
+const BudgetColumn = summarykey.BudgetUsed
+
 func (r *Results) rowColumns(row *Row) (columns Object) {
 	for i, label := range row.Labels {
 		columns = append(columns, Member{r.Axes[i], LabelJSON(label)})
@@ -149,7 +153,7 @@ func (r *Results) rowColumns(row *Row) (columns Object) {
 	// Add the summary's top-level numbers, unless an axis or a trial column has the same name.
 	leadingColumns := columns[:len(columns):len(columns)]
 	gjson.ParseBytes(row.Summary).ForEach(func(key, value gjson.Result) bool {
-		isMetric := value.Type == gjson.Number || value.Type == gjson.Null
+		isMetric := (value.Type == gjson.Number || value.Type == gjson.Null) && key.Str != BudgetColumn
 		if isMetric && !slices.ContainsFunc(leadingColumns, func(m Member) bool { return m.Key == key.Str }) {
 			columns = append(columns, Member{key.Str, json.RawMessage(value.Raw)})
 		}
@@ -171,6 +175,9 @@ func (r *Results) rowColumns(row *Row) (columns Object) {
 	}
 
 	columns.Add(LowestColumn, row.Lowest)
+	if tightest := row.Objectives.Tightest(); tightest != nil {
+		columns.Add(BudgetColumn, tightest.BudgetUsed)
+	}
 	if row.Longer {
 		columns.Add(LongerColumn, true)
 	}
@@ -190,6 +197,9 @@ func (r *Results) jsonRow(row *Row) Object {
 	o := r.rowColumns(row)
 	if e := row.Expected(); e != nil {
 		o.Add(summarykey.Expected, e)
+	}
+	if row.Objectives != nil {
+		o.Add(summarykey.Objectives, row.Objectives)
 	}
 	o.Add("settings", row.Settings)
 	o.Add("findings", row.Findings())
@@ -260,6 +270,27 @@ func (r Record) Number(column string) float64 {
 	return v
 }
 
+// SetObjectives attaches the results of a trial's objectives, which are in sweep.json but not in results.csv. Each
+// value also becomes a column, under its [metrics.ObjectiveResult.Label].
+func (r Record) SetObjectives(results metrics.ObjectiveResults) {
+	if results == nil {
+		return
+	}
+	text, _ := json.Marshal(results) // its numbers are finite
+	r[summarykey.Objectives] = string(text)
+	for _, result := range results {
+		if result.ValueMs != nil {
+			r[result.Label()] = strconv.FormatFloat(*result.ValueMs, 'g', -1, 64)
+		}
+	}
+}
+
+// Objectives returns what [Record.SetObjectives] attached.
+func (r Record) Objectives() (results metrics.ObjectiveResults) {
+	_ = json.Unmarshal([]byte(r[summarykey.Objectives]), &results) // without any, they stay nil
+	return results
+}
+
 // Records returns the rows as [ReadRecords] would read them, but only with the axes,
 // the [TrialColumns] and the columns in metricKeys.
 func (r *Results) Records(metricKeys ...string) []Record {
@@ -267,6 +298,7 @@ func (r *Results) Records(metricKeys ...string) []Record {
 	records := make([]Record, len(r.Rows))
 	for i := range r.Rows {
 		records[i] = Record{}
+		records[i].SetObjectives(r.Rows[i].Objectives)
 		for _, m := range r.rowColumns(&r.Rows[i]) {
 			if index := slices.Index(columns, m.Key); index >= 0 {
 				records[i][columns[index]] = cellOf(m.Value) // m.Key would keep a copy of the summary alive

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -117,6 +118,11 @@ type Score struct {
 	SpanMs    float64       `json:"arrival_span_ms"`
 	Load      *metrics.Load `json:"load,omitempty"` // nil in trials of older versions
 
+	// Objectives has the result of each objective: of the whole run, or of a window of the target if that is worse.
+	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
+	// Sacrificed is the result of [SacrificedObjective].
+	Sacrificed *metrics.ObjectiveResult `json:"long_prompt_objective,omitempty"`
+
 	Queue *metrics.Queue `json:"standing_queue,omitempty"`
 
 	MissedPeak *metrics.Quarter `json:"missed_peak,omitempty"` // the window of the finding peak_missed
@@ -145,6 +151,7 @@ type Misses struct {
 func (t *Trial) Facts(target *Target) slo.Facts {
 	f := slo.FactsOfFindings(t.Findings()...)
 	f.Overloaded = t.isOverloaded()
+	f.Tightest = t.Objectives.Tightest()
 	f.Lowest = math.NaN()
 	switch lowest := cmp.Or(t.Lowest, t.Attainment); {
 	case t.Status == OK && lowest != nil:
@@ -206,13 +213,56 @@ func (t *Trial) FailsByStart(target *Target) bool {
 		return false
 	}
 	later := t.Load.Start.Attainment
-	return !target.Reaches(*t.Attainment) && (later == nil || target.Reaches(*later))
+	laterPass := later == nil || target.Reaches(*later)
+	if t.Objectives.Missed() { // the run itself has checked these without its start
+		return laterPass && t.Findings().Has(commonStartCode)
+	}
+	return !target.Reaches(*t.Attainment) && laterPass
 }
 
-// SacrificesLongPrompts reports whether the trial's misses are concentrated on its longest prompts.
-func (t *Trial) SacrificesLongPrompts(target *Target) bool {
-	return t.LongPrompts != nil && t.Attainment != nil &&
-		sacrificesLongest(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests))
+const commonStartCode = "common_start"
+
+// StartFinding describes the common start of a trial that fails by it.
+func (t *Trial) StartFinding() metrics.Finding {
+	for _, f := range t.Findings() {
+		if f.Code == commonStartCode && t.Objectives.Missed() {
+			return f
+		}
+	}
+	return t.Load.Start.Finding()
+}
+
+// LongPromptSacrifice says what the longest prompts have, such as "an SLO attainment of only 80.0 %", if the trial's
+// misses are concentrated on them. Otherwise it returns "".
+func (t *Trial) LongPromptSacrifice(target *Target) string {
+	if r := t.Sacrificed; r != nil {
+		return fmt.Sprintf("a %s of %s%s", r.Name(), r.FormatValue(), human.InClass(r.Class))
+	}
+	if t.LongPrompts != nil && t.Attainment != nil &&
+		sacrificesLongest(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests)) {
+		return "an SLO attainment of only " + human.Attainment(*t.LongPrompts)
+	}
+	return ""
+}
+
+// LongPromptRemedy says how the SLO can protect the longest prompts.
+func (t *Trial) LongPromptRemedy() string {
+	if t.Sacrificed != nil {
+		return "If they matter, limit a higher percentile"
+	}
+	return "If they matter, raise --attain"
+}
+
+// SacrificedObjective returns the result, on the longest 5 % of the prompts, of an objective whose costs are
+// concentrated on those prompts, or nil.
+func SacrificedObjective(onLongPrompts, onAll metrics.ObjectiveResults) *metrics.ObjectiveResult {
+	for _, r := range onLongPrompts.Sorted() {
+		all := onAll.Find(r)
+		if all != nil && sacrificesLongest(1-r.MeanCost(), 1-all.MeanCost(), r.Percent()/100, float64(20*r.Samples)) {
+			return &r
+		}
+	}
+	return nil
 }
 
 // sacrificesLongest reports whether the 5 % of the calls with the longest prompts miss clearly more often than the
@@ -301,13 +351,13 @@ func (t *Trial) Findings() (findings metrics.Findings) {
 // FindingsUnder adapts the run's findings to a study's target, which the run did not know. It drops the finding about a
 // temporary overload, which the attainment already reflects, and the explanations of misses that the target allows.
 func (t *Trial) FindingsUnder(target *Target) metrics.Findings {
-	overruled := map[string]bool{"overload": !t.isOverloaded(), "common_start": true, "long_prompts": t.Meets(target)}
+	overruled := map[string]bool{"overload": !t.isOverloaded(), commonStartCode: true, "long_prompts": t.Meets(target)}
 	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return overruled[f.Code] })
 	if t.Queue != nil && !findings.Has("overload") { // the run counted as a batch job, but the study tests it as a load
 		findings.Add("overload", "%v", t.Queue)
 	}
 	if t.FailsByStart(target) {
-		findings.Join(t.Load.Start.Finding())
+		findings.Join(t.StartFinding())
 	}
 	return findings
 }
@@ -323,14 +373,18 @@ func (t *Trial) WithFindings(findings metrics.Findings) *Trial {
 	return &other
 }
 
-// Pressure returns a completed trial's largest ratio of a latency, at the target's percentile, to its bound. For a
-// batch job that arrives at once and has a deadline, it returns the ratio of the end time to the deadline.
+// Pressure returns a completed trial's largest ratio of a latency, at the target's percentile or an objective's
+// statistic, to its limit.
+// For a batch job that arrives at once and has a deadline, it returns the ratio of the end time to the deadline.
 func (t *Trial) Pressure(target *Target) (fraction float64) {
 	sla := target.SLA
 	if deadlineMs := cmp.Or(sla.MakespanMs, sla.E2EMs); deadlineMs != nil && t.Job() != nil && t.Load.SpanS == 0 {
 		return t.Job().EndMs / *deadlineMs
 	}
 
+	for _, r := range t.Objectives {
+		fraction = max(fraction, optional.Or(r.ValueMs, 0)/r.LimitMs)
+	}
 	for latency, boundMs := range map[string]*float64{"ttft": sla.TTFTMs, "tpot": sla.ITLMs, "e2e_latency": sla.E2EMs} {
 		ms := t.Figure(target.FigureOf(latency))
 		if boundMs != nil && ms > 0 {

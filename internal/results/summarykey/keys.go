@@ -46,6 +46,8 @@ const (
 // Latencies and SLO attainment.
 const (
 	Attainment               = "attainment"
+	BudgetUsed               = "budget_used"
+	Objectives               = "objectives"
 	GoodputCompletedRequests = "goodput_completed_requests"
 	Goodput                  = "goodput_request_throughput_rps"
 	LoggedAttainmentClass    = "logged.attainment.class"

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
@@ -392,12 +393,16 @@ var SpreadAdvice = advice.On("trace.spread", "If your lengths vary less, say so,
 // missesSLOInTail reports whether a run that is not saturated misses its SLO,
 // with a median TTFT below the limit and a p99 above it.
 func missesSLOInTail(s *metrics.Summary) bool {
-	if s.Goodput == nil || s.Goodput.SLA.TTFTMs == nil || *cmp.Or(s.Saturation.State, new(false)) {
+	if s.Goodput == nil || *cmp.Or(s.Saturation.State, new(false)) {
 		return false
 	}
 	target := &s.Goodput.SLA
 	ttft := &s.Latencies.TTFT
-	return s.LowestAttainment() < target.Share() && ttft.Median < *target.TTFTMs && ttft.P99 > *target.TTFTMs
+	if r := s.Objectives.Tightest(); r != nil && r.Missed() && r.Metric == "ttft" {
+		return ttft.Median < r.LimitMs && ttft.Max > r.LimitMs
+	}
+	limitMs := optional.Or(target.TTFTMs, math.Inf(1))
+	return s.LowestAttainment() < target.Share() && ttft.Median < limitMs && ttft.P99 > limitMs
 }
 
 // hasBursts reports whether the gaps of a process vary more than those of a Poisson process.

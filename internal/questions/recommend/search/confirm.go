@@ -160,6 +160,7 @@ func (sel *Selection) confirmationOf(o *Outcome) *study.Confirmation {
 	c := &study.Confirmation{
 		Holds: true, SpanMs: last.traffic.Copies.LastsMs(),
 		Attainment: longRun.Attainment, Lowest: longRun.Lowest, LoadReached: longRun.Reached(),
+		Objectives: longRun.Objectives,
 	}
 	c.USDPerMillion, c.USDPerMillionTokens = steadyPrices(longRun, last.traffic.Copies)
 	return c
@@ -231,6 +232,7 @@ func (sel *Selection) recordRefutation(ctx context.Context, winner *Outcome, ans
 
 		answer.Confirmation = &study.Confirmation{
 			SpanMs: stage.traffic.Copies.LastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated,
+			Objectives: o.Objectives,
 		}
 		answer.Findings.Add("not_confirmed", "No fleet of up to %s meets the SLO under sustained traffic: %s.",
 			human.Plural(sel.scope.MaxGPUs, "GPU"), advice.On("", "raise --max-gpus, or relax the SLO"))

@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -24,6 +26,7 @@ type Outcome struct {
 	Passed        bool
 	scaleFraction float64 // the fraction of the instances and the traffic that was simulated
 	onExcerpt     bool
+	attain        float64 // the attainment that the target requires
 }
 
 func shapeOf(o *Outcome) *space.Shape {
@@ -33,8 +36,10 @@ func shapeOf(o *Outcome) *space.Shape {
 	return o.Shape
 }
 
-// Attained returns the fraction of the calls that met the target, or -1 if that is not known.
-func (o *Outcome) Attained() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
+// Attained ranks the outcomes of a search by [slo.Score]. It is -1 without a result.
+func (o *Outcome) Attained() float64 {
+	return slo.Score(optional.Or(o.Attainment, -1), o.Objectives, o.attain)
+}
 
 // InFlight returns the mean number of requests in a complete run's fleet, by Little's law.
 func (o *Outcome) InFlight() float64 {
@@ -103,6 +108,7 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 		USDPerMillion:       study.FiniteOrNil(outcome.Figure(summarykey.USDPerMillionOutputTokens)),
 		USDPerMillionTokens: study.FiniteOrNil(outcome.Figure(summarykey.USDPerMillionTokens)),
 		Attainment:          outcome.Attainment,
+		Objectives:          outcome.Objectives,
 		Meets:               outcome.Passed,
 		Saturated:           outcome.Saturated,
 		WorstWindow:         outcome.WorstWindow,

@@ -5,9 +5,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 )
 
 // equalCostNeighbours returns the candidates that cost as much as a fleet, and differ from it on one axis.
@@ -220,9 +222,10 @@ func (s *Search) mayReplace(shape *space.Shape, best *Outcome) bool {
 	return !asksMore && (!isLessCertain || s.barelyPasses(best))
 }
 
-// barelyPasses reports whether an outcome has used up over half of the misses that the target allows.
+// barelyPasses reports whether an outcome has used up over half of the allowed misses, or of some budget.
 func (s *Search) barelyPasses(o *Outcome) bool {
-	return 1-o.Attained() > (1-s.scope.Lab.Target.Attain)/2
+	missedFraction := 1 - optional.Or(o.Attainment, -1)
+	return missedFraction > (1-s.scope.Lab.Target.Attain)/2 || slo.Tightness(o.Objectives...) > 0.5
 }
 
 // pickContenders returns the best fleet, followed by up to two admitted fleets of the same cost whose latencies stay

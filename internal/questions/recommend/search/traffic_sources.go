@@ -2,7 +2,9 @@ package search
 
 import (
 	"cmp"
+	"math"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 )
 
@@ -53,7 +55,7 @@ func (sel *Selection) Uses() TrafficSources {
 // reveals the overload.
 func (sel *Selection) mayHideOverload() bool {
 	c := sel.scope.Base.Written()
-	isTight := c.SLA != nil && c.SLA.TTFTMs != nil && *c.SLA.TTFTMs < sweep.LongerMs/100
+	isTight := c.SLA != nil && optional.Or(c.SLA.Limits("").TTFTMs, math.Inf(1)) < sweep.LongerMs/100
 	return c.Arrival.Rate != nil && !isTight
 }
 

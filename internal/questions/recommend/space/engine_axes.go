@@ -22,6 +22,8 @@ type engineAxis struct {
 	// data-parallel ranks.
 	key    func(backend string) (key string, shared bool)
 	values []int // for one rank, beside the engine's default
+	// shortGapValues come before those if the SLO limits single gaps.
+	shortGapValues []int
 	// lateValues lists the values that are tried only once some fleet is known to pass. List those that rarely pass
 	// where the other values fail, because the first doubling of the GPUs then needs fewer trials.
 	lateValues []int
@@ -35,11 +37,12 @@ var engineAxes = []engineAxis{
 	// The token budget. Its smallest value and the default are far apart, so another rarely passes where both
 	// fail, and the others are late.
 	{
-		key:           tunable.TokenBudget,
-		values:        tunable.TokenBudgets(),
-		lateValues:    tunable.TokenBudgets()[1:],
-		gapUnit:       256,
-		resolvedValue: (*run.Pool).TokenBudget,
+		key:            tunable.TokenBudget,
+		values:         tunable.TokenBudgets(),
+		shortGapValues: []int{tunable.ShortGapBudget},
+		lateValues:     tunable.TokenBudgets()[1:],
+		gapUnit:        256,
+		resolvedValue:  (*run.Pool).TokenBudget,
 	},
 }
 
@@ -62,6 +65,9 @@ func engineKeys(b *config.Base) (list []string) {
 func engineGrid(b *config.Base) (g sweep.Grid) {
 	for _, a := range engineAxes {
 		if key := a.keyIn(b); !b.Fixes(key) {
+			if b.Written().SLA.LimitsGaps() {
+				a.values = slices.Concat(a.shortGapValues, a.values)
+			}
 			axis := axisOf(key, a.values...)
 			axis.At = engineAxesOrigin
 			axis.Values = slices.Insert(axis.Values, len(a.values)-1, keys.Value{Label: DefaultValue})

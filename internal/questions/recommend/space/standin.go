@@ -104,14 +104,24 @@ func (s *Scope) standInConfig(pairs []*Shape, pool int, decodePool *Candidate) (
 	return isolated, err
 }
 
-// withoutTPOT returns the assignments that lift the bounds on TPOT.
+// withoutTPOT returns the assignments that lift the limits on TPOT and ITL.
 func withoutTPOT(b *config.Base) (list []keys.Assignment) {
 	const neverMs = 1_000_000_000
 	sla := b.Written().SLA
 	if sla.ITLMs != nil {
 		list = append(list, Assign("sla.itl_ms", neverMs))
 	}
+
+	liftObjectives := func(section, class string) {
+		for i, o := range sla.ObjectivesFor(class) {
+			if o.LimitsDecoding() {
+				list = append(list, Assign(section+".objectives."+strconv.Itoa(i)+".limit_ms", neverMs))
+			}
+		}
+	}
+	liftObjectives("sla", "")
 	for i, class := range sla.OwnTargets() {
+		liftObjectives("sla.classes."+strconv.Itoa(i), class.Name)
 		if sla.For(class.Name).ITLMs != nil {
 			list = append(list, Assign("sla.classes."+strconv.Itoa(i)+".itl_ms", neverMs))
 		}

@@ -1,0 +1,58 @@
+package slo
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Tightness returns the largest used budget, on a scale on which means compare with percentiles: 1 is the limit, and
+// 0.5 a narrow pass. A mean uses most of its budget even on an idle fleet, so only the last fifth counts.
+func Tightness(results ...metrics.ObjectiveResult) (tightness float64) {
+	const meanMargin = 0.2
+	for _, r := range results {
+		used := optional.Or(r.BudgetUsed, 0)
+		if r.IsMean() {
+			used = 1 + (used-1)/meanMargin
+		}
+		tightness = max(tightness, used)
+	}
+	return tightness
+}
+
+// Score ranks runs under one SLO, and is never shown. It is the attainment, unless an objective does worse. An
+// objective scores 1 with an unused budget, the required attainment at its limit, and above 0 however far it misses.
+func Score(attainment float64, results metrics.ObjectiveResults, attain float64) float64 {
+	if results == nil {
+		return attainment
+	}
+	const maxAttain = 0.9999 // a requirement of 100 % would leave no room to rank in
+	attain = min(attain, maxAttain)
+	return min(attainment, attain/(attain+float64(Tightness(results...)*(1-attain))))
+}
+
+// Worst returns a copy of results in which each is replaced by that of another part of the run, if that is tighter.
+// A part that lacks a latency replaces nothing.
+func Worst(results, ofPart metrics.ObjectiveResults) metrics.ObjectiveResults {
+	results = slices.Clone(results)
+	for _, r := range ofPart {
+		switch known := results.Find(r); {
+		case r.BudgetUsed == nil:
+		case known == nil:
+			results = append(results, r)
+		default:
+			*known = *metrics.ObjectiveResults{*known, r}.Tightest()
+		}
+	}
+	return results
+}
+
+// Values formats results without their limits, the tightest first: "p99 ITL 44.3 ms, p99 TTFT 1.18 s".
+func Values(results ...metrics.ObjectiveResult) (text string) {
+	for _, r := range metrics.ObjectiveResults(results).Sorted() {
+		text = human.Join(", ", text, r.Label()+" "+r.FormatValue())
+	}
+	return text
+}

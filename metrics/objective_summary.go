@@ -1,0 +1,157 @@
+package metrics
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/metrics/column"
+)
+
+// fillObjectives checks the objectives on the samples of the summary's own distributions, so that a verdict turns
+// exactly at their figures. The latencies and the classes of s must be set.
+func (t *Tally) fillObjectives(s *Summary) (err error) {
+	sla := t.setup.SLA
+	add := func(o Objective, samples measuredSamples) {
+		result, scanErr := samples.check(o)
+		s.Objectives = append(s.Objectives, result)
+		err = cmp.Or(err, scanErr)
+	}
+
+	byClass := sla.OwnTargets() != nil && t.classes != nil
+	for _, o := range sla.ObjectivesFor("") {
+		if !byClass || o.LimitsGaps() {
+			add(o, measuredSamples{counts: &t.inWindow, groups: t.buckets, latencies: &s.Latencies})
+		}
+	}
+
+	for _, c := range s.PerClass {
+		samples := measuredSamples{
+			class:     c.Name,
+			counts:    &t.classes[c.Name].windowTally,
+			groups:    []*groupTally{t.classes[c.Name].samples},
+			latencies: &Latencies{TTFT: c.TTFT, TPOT: c.TPOT, E2E: c.E2E},
+		}
+		for _, o := range sla.ObjectivesFor(c.Name) {
+			if byClass && !o.LimitsGaps() && c.Measured.Calls > 0 {
+				add(o, samples)
+			}
+		}
+	}
+	return err
+}
+
+// measuredSamples are the samples of a finished run, or of one of its classes.
+type measuredSamples struct {
+	class     string
+	counts    *windowTally
+	groups    []*groupTally
+	latencies *Latencies
+}
+
+func (m measuredSamples) check(o Objective) (result ObjectiveResult, err error) {
+	costs := objectiveCosts{Objective: o, hasLongAnswers: m.counts.outputTokens > m.counts.Calls-m.counts.Lost}
+	if !o.LimitsGaps() {
+		costs.numRequests = m.counts.Calls
+		costs.numLost = m.counts.Lost
+	}
+
+	var columns []*column.Column
+	for _, g := range m.groups {
+		samples := g.gaps
+		if !o.LimitsGaps() {
+			samples = g.columns[requestMetricsByName[o.Metric]]
+		}
+		columns = append(columns, samples)
+		if err := samples.Values(costs.addSamples); err != nil {
+			return result, err
+		}
+	}
+
+	valueMs, err := exactValueMs(&costs, m.latencies.of(o), columns)
+	return costs.result(m.class, valueMs), err
+}
+
+// exactValueMs returns the statistic of the samples in the columns, whose distribution is d, or NaN.
+func exactValueMs(costs *objectiveCosts, d *Distribution, columns []*column.Column) (float64, error) {
+	if costs.IsMean() {
+		return d.Mean * ratio(float64(d.N), float64(costs.numTimed)), nil
+	}
+	if costs.rank() >= costs.numTimed {
+		return math.NaN(), nil
+	}
+
+	numZeroGaps := d.N - costs.numTimed
+	rank := numZeroGaps + costs.rank()
+	if ms, known := d.valuesByRank()[rank]; known {
+		return ms, nil
+	}
+	values, err := column.AtRanks([]int64{rank}, columns...)
+	if err != nil {
+		return 0, err
+	}
+	return values[0], nil
+}
+
+func (l *Latencies) of(o Objective) *Distribution {
+	switch o.Metric {
+	case "ttft":
+		return &l.TTFT
+	case "tpot":
+		return &l.TPOT
+	case "e2e":
+		return &l.E2E
+	}
+	return &l.ITL
+}
+
+// valuesByRank returns the samples that the distribution knows, by their place in ascending order.
+func (d *Distribution) valuesByRank() map[int64]float64 {
+	values := map[int64]float64{}
+	levels := slices.Concat([]float64{0}, percentileLevels[:], []float64{100})
+	for i, ms := range []float64{d.Min, d.Median, d.P75, d.P90, d.P95, d.P99, d.Max} {
+		if ms > 0 {
+			values[column.Rank(d.N, levels[i])] = ms
+		}
+	}
+	return values
+}
+
+// Check judges an objective by stored distributions, whose samples are gone. numLost counts the lost requests. The
+// stored percentiles only bracket the cost of a percentile, so BudgetUsed is its lower end, and is nil if the two ends
+// give different verdicts.
+func (l *Latencies) Check(o Objective, numLost int64) ObjectiveResult {
+	d := l.of(o)
+	costs := objectiveCosts{Objective: o, numTimed: d.N, numLost: numLost}
+	if o.LimitsGaps() {
+		costs.numLost = 0
+		costs.numTimed = cmp.Or(max(0, l.Rate.N), d.N) // only gaps above 0 have a rate
+	}
+
+	unmeasured := ObjectiveResult{Objective: o}
+	switch {
+	case d.N <= 0, o.IsMean() && !(d.Mean > 0):
+		return unmeasured
+	case o.IsMean():
+		return costs.result("", d.Mean*ratio(float64(d.N), float64(costs.numTimed)))
+	}
+
+	valueMs, maxOver := math.NaN(), costs.numTimed
+	for rank, ms := range d.valuesByRank() {
+		if ms > o.LimitMs {
+			costs.numOver = max(costs.numOver, d.N-rank)
+		} else {
+			maxOver = min(maxOver, d.N-1-rank)
+		}
+		if rank == d.N-costs.numTimed+costs.rank() {
+			valueMs = ms
+		}
+	}
+
+	atBest := costs.result("", valueMs)
+	costs.numOver = maxOver
+	if costs.result("", valueMs).Missed() != atBest.Missed() {
+		return unmeasured
+	}
+	return atBest
+}
