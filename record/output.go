@@ -12,6 +12,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/atomicfile"
+	"github.com/reprise-sim/reprise/internal/traces/prefixbreak"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
@@ -37,7 +38,8 @@ type Output struct {
 // indexingFraction is roughly the fraction of the work that indexing the journal takes.
 const indexingFraction = 0.25
 
-// Finish is like [FinishContext]. Its memory use grows with the number of calls, not with their size.
+// Finish is like [FinishContext]. Its memory use grows with the number of calls, not with their size, except that
+// a task whose calls change their earlier prompts is held whole while it is written.
 func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error) {
 	j, err := journal.Open(journalPath, func(fraction float64) { o.reportProgress(indexingFraction * fraction) })
 	if err != nil {
@@ -135,29 +137,43 @@ func (o Output) writeTraceAndLog(
 		header.IDsCover = trace.CoverFull
 	}
 
-	err := writeTrace(path, recording, header, func(n *trace.Node) {
+	breaks := prefixbreak.NewSummary(header)
+	err := writeTrace(path, recording, header, breaks, func(n *trace.Node) {
 		n.Details.Experts = expertsOut.expertsByNode[n.ID]
 		onRow()
 	})
-	return cmp.Or(err, <-logErr)
+	err = cmp.Or(err, <-logErr)
+
+	if brief := breaks.Brief(); brief != "" {
+		result.Notes = append(result.Notes, brief)
+	}
+	return err
 }
 
 // writeTrace writes the tasks in the native format, readable only by the owner. It passes each node
-// to prepareNode first.
-func writeTrace(path string, recording *graph.Recording, h trace.Header, prepareNode func(*trace.Node)) error {
+// to prepareNode first, and adds each task to breaks.
+func writeTrace(
+	path string, recording *graph.Recording, h trace.Header, breaks *prefixbreak.Summary, prepareNode func(*trace.Node),
+) error {
 	w, err := trace.CreateRecording(path, h, recording.Size.Nodes)
 	if err != nil {
 		return err
 	}
 
 	for t := range recording.Tasks {
+		mayBreak := prefixbreak.MayBreak(&t.Task)
 		err := w.WriteFilled(&t.Task, func(i int, n *trace.Node) error {
 			prepareNode(n)
-			return t.Fill(i, n)
+			err := t.Fill(i, n)
+			if err == nil && mayBreak {
+				retainContent(&t.Task, i, n)
+			}
+			return err
 		})
 		if err != nil {
 			return errors.Join(err, w.Abort())
 		}
+		breaks.Add(&t.Task)
 	}
 
 	if err := w.Close(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/prefixbreak"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
@@ -38,8 +39,9 @@ func newTraceInfo() *cobra.Command {
 		Use:   "info FILE...",
 		Short: "Show what is in a trace",
 		Long: `Show what is in a trace without simulating it: counts, lengths, the arrival rate over time,
-and the hit rate of LRU prefix caches. For agents, -v adds turns, sub-agents, context
-growth, tool times, the critical path and tasks in flight.`,
+the hit rate of LRU prefix caches, and where calls change an earlier part of their prompt.
+For agents, -v adds turns, sub-agents, context growth, tool times, the critical path and
+tasks in flight. On a terminal, it also shows the text that changed.`,
 		Example: `  reprise trace info examples/mooncake.jsonl.gz
   reprise trace info examples/sessions.jsonl --block-size 16 --cache-blocks 10,100 --json
   reprise trace info examples/mooncake.jsonl.gz --set cluster.num_instances=4 --cache-curve curve.csv`,
@@ -91,7 +93,8 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	if t.Report().InputTokens > largeTraceTokens && os.Getenv("GOGC") == "" {
 		defer debug.SetGCPercent(debug.SetGCPercent(largeTraceGCPercent))
 	}
-	traceStats, err := stats.Of(t, stats.Options{CacheBlocks: f.cacheBlocks, Order: f.cache.order})
+	breaks := prefixbreak.NewSummary(t.Header())
+	traceStats, err := stats.Of(countingBreaks(t, breaks), stats.Options{CacheBlocks: f.cacheBlocks, Order: f.cache.order})
 	if err != nil {
 		return asRunFailure(err)
 	}
@@ -108,9 +111,10 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 		return asRunFailure(printJSON(cmd.OutOrStdout(), struct {
 			traceReading
 			*stats.Stats
-			Tiers []tierHits `json:"tiers,omitempty"`
-			Store *storeSize `json:"store_pays_up_to,omitempty"`
-		}{check.traceReading, traceStats, tiers, store}))
+			Tiers  []tierHits           `json:"tiers,omitempty"`
+			Store  *storeSize           `json:"store_pays_up_to,omitempty"`
+			Breaks *prefixbreak.Summary `json:"prefix_breaks"`
+		}{check.traceReading, traceStats, tiers, store, breaks}))
 	}
 
 	var text strings.Builder
@@ -132,6 +136,13 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	if store != nil {
 		fmt.Fprintln(w, store)
+	}
+
+	if breaks.Headline() != "" {
+		printBreaks(w, breaks)
+		if f.verbose {
+			printFirstDifferences(w, breaks, writesToTerminal(cmd.OutOrStdout()))
+		}
 	}
 
 	_, err = io.WriteString(cmd.OutOrStdout(), text.String())

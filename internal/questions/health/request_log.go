@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/internal/traces/prefixbreak"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -62,6 +63,12 @@ func OfLog(logs *logruns.Set, path string, opts diagnose.Options, diagnoseRun Di
 		if err != nil {
 			return nil, err
 		}
+
+		breaks, err := prefixbreak.OfTrace(source.Trace)
+		if err != nil {
+			return nil, err
+		}
+		explanation.Diagnosis.Text = human.Join(" ", explanation.Diagnosis.Text, breaks.Brief())
 		explanation.Text = explanation.Diagnosis.Text
 		explanation.Findings = explanation.Diagnosis.Findings
 	}
