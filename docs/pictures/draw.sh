@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# draw.sh PROGRAM: runs the commands of two pages of the manual, and draws their results into this folder.
+# draw.sh PROGRAM: records the example agent, runs two pages of the manual, and draws the results into this folder.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -38,6 +38,15 @@ setups='b.gpu=h200-sxm&b.tp=4&b.instances=1&b.price=3.20'
 # The page keeps this answer, so the browser need not wait for the simulations.
 curl -fsS -o /dev/null -H "X-Token: ${address#*#}" -d "$setups" "${address%#*}answer"
 screenshot ui 1400,1000 "${address%#*}?$setups#${address#*#}"
+
+cd "$(mktemp -d "$scratch/XXXX")"
+reprise init
+exec {server_log}< <(exec reprise serve --model tiny --listen 127.0.0.1:0 2>&1)
+server=$!
+trap 'kill "$page_PID" "$server"; rm -rf "$scratch"' EXIT
+upstream=$(grep -m 1 -o 'http://[0-9.:]*' <&"$server_log")
+reprise record --upstream "$upstream" --out agent.jsonl.zst -- python3 examples/live/agent.py
+photograph tasks 730 agent.jsonl.zst
 
 follow "$here/../recommend.md"
 photograph report 505 best

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -74,10 +75,7 @@ func (d *diagnoser) storedTrace() (trace.Trace, error) {
 		return d.options.Log, nil
 	}
 
-	t, err := d.openStored()
-	if err == nil {
-		err = d.checkDigest(rundir.Digest(t))
-	}
+	t, err := d.openUnchanged()
 	switch {
 	case err == nil:
 		return d.run.Played(t)
@@ -87,6 +85,31 @@ func (d *diagnoser) storedTrace() (trace.Trace, error) {
 
 	d.addNote("Without the trace, causes in the cache were not examined: give it to reprise explain with --trace.")
 	return nil, nil
+}
+
+// PlayedTrace returns the trace of the run in a folder, with the copies of tasks that the run added. It simulates
+// nothing, and fails if the trace is gone or has changed.
+func PlayedTrace(dir string) (trace.Trace, error) {
+	storedRun, err := misses.Read(dir, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	d := &diagnoser{run: storedRun, Diagnosis: &Diagnosis{runDir: dir}}
+	t, err := d.openUnchanged()
+	if err != nil {
+		return nil, err
+	}
+	return storedRun.Played(t)
+}
+
+// openUnchanged is like [diagnoser.openStored], but fails unless the trace has the run's digest.
+func (d *diagnoser) openUnchanged() (trace.Trace, error) {
+	t, err := d.openStored()
+	if err != nil {
+		return nil, err
+	}
+	return t, d.checkDigest(rundir.Digest(t))
 }
 
 // openStored reads the trace as the run did. A replay keeps only the names of its files, so they are

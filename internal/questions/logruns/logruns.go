@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // Set holds the temporary runs of logs. It must be closed after their last use.
@@ -37,6 +38,7 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	// Replace each log by the temporary runs of its loads.
 	nameByDir := map[string]string{}
 	hitRatioByDir := map[string]*float64{}
+	logByDir := map[string]trace.Trace{}
 	runPaths := make([][]string, len(paths))
 	for g, group := range paths {
 		for _, path := range group {
@@ -62,6 +64,7 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 					return nil, err
 				}
 				nameByDir[dir] = source.Name
+				logByDir[dir] = source.Trace
 				runPaths[g] = append(runPaths[g], dir)
 			}
 		}
@@ -71,6 +74,7 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 	groups, err := runs.OpenGroups(runPaths, want)
 	for _, r := range slices.Concat(groups...) {
 		r.PrefixHitRatio = hitRatioByDir[r.Dir]
+		r.Log = logByDir[r.Dir]
 		if name, ok := nameByDir[r.Dir]; ok {
 			r.Name = logName(name, slices.AppendSeq(slices.Concat(paths...), maps.Values(nameByDir)))
 		}
@@ -107,7 +111,8 @@ func logName(path string, paths []string) string {
 	return name
 }
 
-// IsLog reports whether a path is standard input, a file that does not identify a run, or a folder of results.
+// IsLog reports whether a path is standard input, a file that does not identify a run, or a folder of results or
+// of an agent's logs.
 func IsLog(path string) bool {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -116,7 +121,7 @@ func IsLog(path string) bool {
 	if _, err := runs.Find(path); err == nil {
 		return false
 	}
-	return !info.IsDir() || measurement.ResultsIn(path) != nil
+	return !info.IsDir() || measurement.ResultsIn(path) != nil || holdsAgentLogs(path)
 }
 
 // Sources reads a log or a result. If others contains a run that used this file as its trace, the file is read with

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // DescribeTime takes the place of [Run.Explain] for a run without an SLO. Some requests of every run are its slowest,
@@ -19,14 +20,14 @@ func (r *Run) DescribeTime() *Explanation {
 		TTFT:     r.meanLatency(boundTTFT, func(c *Call) bool { return c.isMeasured && c.hasFirstToken }),
 		TPOT:     r.meanLatency(boundTPOT, func(c *Call) bool { return c.isMeasured && c.hasTPOT() }),
 		E2E:      r.meanLatency(boundE2E, func(c *Call) bool { return c.isMeasured && c.hasLastToken }),
-		Makespan: r.meanTaskTime(),
+		Makespan: meanTaskTime(r.Summary.Tasks),
 	}
 	result.E2E.isOnlyInJSON = true // its parts are those of the TTFT and the TPOT
 
 	result.Text = human.Join(" ",
 		"The run has no SLO, so this only shows where its time went.",
 		r.lossSentence(counts),
-		taskTimeSentence(result.Makespan),
+		TaskTimeSentence(r.Summary.Tasks),
 		requestTimeSentence(result.E2E, result.TTFT))
 	if counts.total == 0 {
 		result.Text = nothingMeasured
@@ -38,8 +39,7 @@ func (c *Call) hasTPOT() bool { return c.hasFirstToken && c.hasLastToken && c.Ou
 
 // meanTaskTime divides the mean task time between the model, tools and waits. It returns nil if the run timed no
 // task, or if its tasks are only single calls.
-func (r *Run) meanTaskTime() *Latency {
-	tasks := r.Summary.Tasks
+func meanTaskTime(tasks *metrics.TaskSummary) *Latency {
 	if tasks == nil || !(tasks.Makespan.Mean > 0) {
 		return nil
 	}
@@ -69,14 +69,20 @@ func (r *Run) lossSentence(counts missCounts) string {
 		human.Count(float64(counts.numLost)), human.Counted(counts.total, "request"), diag.whyLost())
 }
 
-// taskTimeSentence puts the result of [Run.meanTaskTime] into words.
-func taskTimeSentence(taskTime *Latency) string {
+// TaskTimeSentence says how the mean task time divides. It is "" unless tasks were timed, and have several steps.
+func TaskTimeSentence(tasks *metrics.TaskSummary) string {
+	taskTime := meanTaskTime(tasks)
 	if taskTime == nil {
 		return ""
 	}
-	percentOf := func(part int) string { return percent(taskTime.Parts[part].Ms / taskTime.MeanMs) }
-	return fmt.Sprintf("A task took %s on average: %s in the model, %s in tools and %s waiting.",
-		human.Duration(taskTime.MeanMs), percentOf(0), percentOf(1), percentOf(2))
+
+	duration := "A task took " + human.Duration(taskTime.MeanMs) + " on average"
+	if tasks.Released == 1 {
+		duration = "The task took " + human.Duration(taskTime.MeanMs)
+	}
+	percentOf := func(part metrics.Distribution) string { return percent(part.Mean / taskTime.MeanMs) }
+	return fmt.Sprintf("%s: %s in the model, %s in tools and %s waiting.",
+		duration, percentOf(tasks.InModel), percentOf(tasks.InTools), percentOf(tasks.Waiting))
 }
 
 func requestTimeSentence(e2e, ttft *Latency) string {

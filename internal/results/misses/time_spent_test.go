@@ -39,8 +39,7 @@ func TestWithoutAnSLOALogShowsItsLossesAndOnlyTheTimesThatItHas(t *testing.T) {
 }
 
 func TestAnAgentsTimeDividesBetweenTheModelToolsAndWaits(t *testing.T) {
-	run := newRun()
-	run.Summary.Tasks = &metrics.TaskSummary{
+	tasks := &metrics.TaskSummary{
 		Measured: 2,
 		Calls:    6,
 		Makespan: metrics.Distribution{Mean: 800},
@@ -49,8 +48,8 @@ func TestAnAgentsTimeDividesBetweenTheModelToolsAndWaits(t *testing.T) {
 		Waiting:  metrics.Distribution{Mean: 80},
 	}
 
-	taskTime := run.meanTaskTime()
+	taskTime := meanTaskTime(tasks)
 
-	expect.Says(t, "text", taskTimeSentence(taskTime), "800 ms on average: 30 % in the model, 60 % in tools and 10 % waiting")
+	expect.Says(t, "text", TaskTimeSentence(tasks), "800 ms on average: 30 % in the model, 60 % in tools and 10 % waiting")
 	expect.Says(t, "lines", taskTime.Lines(), "Task time: 2 tasks*480 ms  Only tools ran.")
 }

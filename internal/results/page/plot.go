@@ -111,6 +111,18 @@ func (p *Plot) Extent(axis int) (low, high float64) {
 	return low, high
 }
 
+// IsWorthDrawing reports whether the plot has a line of two points, or two marks to compare. Targets do not count.
+func (p Plot) IsWorthDrawing() bool {
+	numMarks := 0
+	for _, s := range p.Series {
+		numMarks += len(s.Marks)
+		if !s.Dashed && len(s.Line) > 1 {
+			return true
+		}
+	}
+	return numMarks > 1
+}
+
 // Event is a moment of a run, which time plots mark with a vertical line.
 type Event struct {
 	AtMs         float64

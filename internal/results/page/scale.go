@@ -37,7 +37,7 @@ func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 	case scale.Unit == ClockTime:
 		scale.low = scale.From
 		scale.high = scale.To
-		scale.ticks = multiples(timeStep((scale.To-scale.From)/10), scale.From, scale.To)
+		scale.ticks = multiples(TimeStep((scale.To-scale.From)/10), scale.From, scale.To)
 	case scale.Log && scale.Unit == USD: // prices span few decades, so each has ticks at 1, 2 and 5
 		scale.ticks = []float64{roundStep(low)}
 		// roundStep rounds up. Steps are at most a factor of 2.5 apart, so this gives the step below.
@@ -107,7 +107,8 @@ func roundStep(x float64) float64 {
 	return 10 * power
 }
 
-func timeStep(minMs float64) float64 {
+// TimeStep returns the smallest round distance between ticks that is at least minMs.
+func TimeStep(minMs float64) float64 {
 	const day = 86_400_000
 	for _, ms := range TimeSteps {
 		if ms >= minMs {

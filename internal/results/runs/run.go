@@ -38,6 +38,8 @@ type Run struct {
 	// PrefixHitRatio is the hit rate of an unlimited cache, for a recording that has no cached token. It is nil
 	// for any other run.
 	PrefixHitRatio *float64
+	// Log is the log or recording from which the run was made, or nil.
+	Log trace.Trace
 
 	unfinishedErr *usererr.Error // set if the replay that the run belongs to is incomplete
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -14,6 +15,7 @@ type Step struct {
 	ID, Name       string // Name is set for tools
 	Kind           trace.Kind
 	StartMs, EndMs float64
+	Node           int // its index in the trace's task, if it was placed from one
 }
 
 // Task holds the executed steps of a task.
@@ -77,10 +79,23 @@ func PlaceTask(t *trace.Task, speedup float64, observed map[string]Observed) Tas
 	placed := Task{ID: t.ID}
 	for i, o := range times {
 		if n := &t.Nodes[i]; !math.IsNaN(o.StartMs + o.EndMs) {
-			placed.Steps = append(placed.Steps, Step{n.ID, n.Name, n.Kind, o.StartMs, o.EndMs})
+			placed.Steps = append(placed.Steps, Step{n.ID, n.Name, n.Kind, o.StartMs, o.EndMs, i})
 		}
 	}
 	return placed
+}
+
+// PlaceRecorded is [PlaceTask] at the times that the trace has recorded. A call without a recorded end takes no time.
+func PlaceRecorded(t *trace.Task) Task {
+	observed := map[string]Observed{}
+	for i := range t.Nodes {
+		node := &t.Nodes[i]
+		if recorded := tasks.Recorded(node); recorded != nil && !math.IsNaN(recorded.StartMs) {
+			durationMs, _ := tasks.Duration(node)
+			observed[node.ID] = Observed{recorded.StartMs, recorded.FirstTokenMs, recorded.StartMs + durationMs, true}
+		}
+	}
+	return PlaceTask(t, 1, observed)
 }
 
 // edgeFireMs returns when an edge fires, or NaN if it never does. The time of an output token is interpolated between

@@ -21,7 +21,7 @@ func (s *Source) Load() runs.Load { return s.pace().Load() }
 // WriteRun writes the source as the folder of a measured run. Its requests keep the ids that a simulation of the
 // log gives them. A source without a Trace has only a summary.
 func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
-	if s.Trace != nil && s.Trace.Report().Measured == 0 {
+	if s.Trace != nil && s.Trace.Report().Measured == 0 && !IsAgentLog(s.Trace.Header().Format) {
 		return unmeasuredError(s.Trace.Report(),
 			errUnmeasured.Remedy("Or give a benchmark's result, or the folder of a run."))
 	}
@@ -46,7 +46,7 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 			traceInfo.Used += listed
 		}
 	}
-	if err == nil && traceInfo.Recording {
+	if err == nil && (traceInfo.Recording || s.logsSessions()) {
 		summary.Tasks, err = writeTasks(draft, s.Trace)
 	}
 	if err != nil {
@@ -58,6 +58,15 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 		Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured,
 		Traces: []rundir.Trace{traceInfo}, Config: config,
 	}, summary)
+}
+
+// IsAgentLog reports whether a format is that of a coding agent's own logs. Their timestamps show what the agent did,
+// but do not count as measurements of a server.
+func IsAgentLog(format string) bool { return format == "claude-code" || format == "codex" }
+
+// logsSessions reports whether the source logs whole sessions, such as those of a coding agent.
+func (s *Source) logsSessions() bool {
+	return s.Trace != nil && !IsBenchmark(s.Trace) && !s.coversPeriod()
 }
 
 // coversPeriod reports whether the source covers a period of time, rather than a fixed amount of work.

@@ -3,14 +3,15 @@ package measurement
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/results/timeline"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// writeTasks writes the tasks.csv of a recording, and returns its summary. The requests alone do not show the
-// tools and the failed attempts with which a task begins or ends.
+// writeTasks writes the tasks.csv of an agent's recording or log, and returns its summary. The requests alone do not
+// show the tools and the failed attempts with which a task begins or ends.
 func writeTasks(draft *rundir.Draft, t trace.Trace) (*metrics.TaskSummary, error) {
 	file, err := draft.Tasks()
 	if err != nil {
@@ -31,14 +32,9 @@ func writeTasks(draft *rundir.Draft, t trace.Trace) (*metrics.TaskSummary, error
 func addTask(results *metrics.Tasks, task *trace.Task, originMs float64) error {
 	record := results.Release(task.ID, task.Calls(), math.Inf(1))
 	record.EndMs = 0
-	for i := range task.Nodes {
-		node := &task.Nodes[i]
-		recorded := tasks.Recorded(node)
-		if recorded == nil || math.IsNaN(recorded.StartMs) {
-			continue
-		}
-
-		startMs := recorded.StartMs - originMs
+	for _, step := range timeline.PlaceRecorded(task).Steps {
+		node := &task.Nodes[step.Node]
+		startMs := step.StartMs - originMs
 		durationMs, _ := tasks.Duration(node)
 		record.StartMs = min(record.StartMs, startMs)
 		record.EndMs = max(record.EndMs, startMs+durationMs)

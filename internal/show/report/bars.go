@@ -15,9 +15,9 @@ import (
 
 // partBars is the mean E2E of groups of requests as stacked bars.
 type partBars struct {
-	Groups      []barGroup
-	Legend      []compare.PartName
-	Note, Empty string
+	Groups []barGroup
+	Legend []compare.PartName
+	Note   string
 }
 
 type barGroup struct {
@@ -45,7 +45,7 @@ func (rep *Report) partBars() partBars {
 		rowsByRunAndGroup = append(rowsByRunAndGroup, compare.Slowest(r.Run, 1, 0.1, 0.01))
 	}
 
-	bars, usedParts := partBars{Note: detail.Note(), Empty: rep.runs[0].whyEmpty()}, map[string]bool{}
+	bars, usedParts := partBars{Note: detail.Note()}, map[string]bool{}
 	for i, title := range [...]string{"all requests", "slowest 10 %", "slowest 1 %"} {
 		g := barGroup{Title: title}
 		for k, r := range rep.runs {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -33,15 +34,16 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 	pages := []struct {
 		name  string
 		dirs  []string
-		empty string // panels that give a reason in place of a drawing
+		lacks string // panels that have nothing to draw
 	}{
-		{"one", []string{flat("one", "limits.requests=1")}, ""},
+		{"one", []string{flat("one", "limits.requests=1")}, "plot-ttft plot-e2e plot-ttft-time"},
 		{"five", []string{flat("five", "limits.requests=5")}, ""},
 		{"many", []string{flat("many", "trace.path="+manyRequests(t, 100_000), "cluster.num_instances=32")}, ""},
 		{"rejected", []string{flat("rejected", "limits.requests=50", "engine.num_gpu_blocks=2")}, "parts plot-ttft plot-tpot plot-e2e plot-ttft-time plot-tpot-time plot-completed"},
 		{"faults", []string{flat("faults", "sla={ttft_ms: 2000, itl_ms: 50, e2e_ms: 20000}", "cluster.num_instances=4", "cluster.faults=[{at_ms: 20000, instance: 1, kind: crash}]")}, ""},
 		{"warm", []string{flat("warm", "metrics.warm_up.seconds=20", "sla={ttft_ms: 2000}")}, ""},
 		{"tasks", []string{simulate(t, "tasks", "sessions.yaml")}, ""},
+		{"agents", []string{simulateAgent(t, "slow"), simulateAgent(t, "fast", "arrival.tools=scaled:0.5")}, ""},
 		{"loads", []string{flat(markup, "arrival.speedup=20"), flat("slow", "arrival.speedup=0.5"), flat("routed", "cluster.router.mode=least_loaded")}, ""},
 	}
 	var files page.Files
@@ -61,20 +63,21 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 	}
 	seen := output(t, "web", "node", append(args, written...)...).Array()
 	for i, p := range pages {
-		t.Run(p.name, func(t *testing.T) { checkPage(t, seen[i], reports[i], p.empty) })
+		t.Run(p.name, func(t *testing.T) { checkPage(t, seen[i], reports[i], p.lacks) })
 	}
 }
 
-func checkPage(t *testing.T, seen gjson.Result, rep *Report, empty string) {
+func checkPage(t *testing.T, seen gjson.Result, rep *Report, lacks string) {
 	panels, cells := seen.Get("panels").Map(), seen.Get("cells").Array()
 	overTime, _ := rep.pagePlots()
-	if problems := seen.Get("problems").Array(); len(problems) > 0 || len(panels) != len(rep.distributionPlots())+len(overTime)+len(rep.frontierPlots())+2 || len(cells) < 24 {
+	numPlots := len(rep.pageDistributions()) + len(overTime) + len(rep.frontierPlots())
+	if problems := seen.Get("problems").Array(); len(problems) > 0 || len(panels) <= numPlots || (lacks == "" && len(cells) < 24) {
 		t.Fatalf("%d panels, %d cells, problems: %v", len(panels), len(cells), problems)
 	}
 	for id, state := range panels {
 		want := "drawn"
-		if strings.Contains(empty, id) {
-			want = "Not measured: no request completed."
+		if slices.Contains(strings.Fields(lacks), id) {
+			want = "absent"
 		}
 		if state.Str != want {
 			t.Errorf("%s: %s, want %s", id, state, want)
@@ -103,7 +106,7 @@ func checkPage(t *testing.T, seen gjson.Result, rep *Report, empty string) {
 
 func checkControls(t *testing.T, seen gjson.Result, rep *Report) {
 	for _, r := range rep.runs {
-		if ms := r.Figure("max_ttft_ms"); ms < 100_000 {
+		if ms := r.Figure("max_ttft_ms"); ms < 100_000 && r.Requests.Len > 1 {
 			digits, unit, _ := strings.Cut(human.Duration(ms), " ")
 			value, _ := strconv.ParseFloat(digits, 64)
 			if want := fmt.Sprintf("%s\n%v %s", r.Name, value, unit); !strings.Contains(seen.Get("slowest").Str, want) {
@@ -111,7 +114,10 @@ func checkControls(t *testing.T, seen gjson.Result, rep *Report) {
 			}
 		}
 	}
-	if !rep.hasSeveralRuns() {
+	if step := seen.Get("step").Str; rep.runs[0].tasks != nil && !strings.Contains(step, "starts at 0 s, takes") {
+		t.Errorf("the first bar of a task shows %q", step)
+	}
+	if rep.frontierPlots() == nil {
 		return
 	}
 	if first := rep.runs[0]; !strings.Contains(seen.Get("mark").Str, first.Name+": "+human.Number(rep.tokenPoint(first)[1])) {

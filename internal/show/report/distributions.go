@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
@@ -12,7 +13,7 @@ import (
 
 // Plots lists all plots.
 func (rep *Report) Plots() []page.Plot {
-	return slices.Concat(rep.distributionPlots(), rep.timePlots(), rep.frontierPlots())
+	return slices.Concat(rep.distributionPlots(1), rep.timePlots(), rep.frontierPlots())
 }
 
 func (rep *Report) overlayRuns(p page.Plot, seriesOf func(*run) page.Series) page.Plot {
@@ -30,7 +31,13 @@ func (rep *Report) overlayRuns(p page.Plot, seriesOf func(*run) page.Series) pag
 	return p
 }
 
-func (rep *Report) distributionPlots() (plots []page.Plot) {
+// pageDistributions leaves out the distributions that have no value, or a single one.
+func (rep *Report) pageDistributions() []page.Plot {
+	return lists.Filter(rep.distributionPlots(2), page.Plot.IsWorthDrawing)
+}
+
+// distributionPlots draws a curve for each run that has at least minValues values.
+func (rep *Report) distributionPlots(minValues int) (plots []page.Plot) {
 	latencies := []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
 		latencies = append(latencies, compare.Makespan)
@@ -40,9 +47,9 @@ func (rep *Report) distributionPlots() (plots []page.Plot) {
 		p := rep.overlayRuns(page.Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
 			X: page.Axis{Label: "percentile", Unit: page.Tail}, Y: page.Axis{Unit: "ms"}}, func(r *run) page.Series {
 			if l == compare.Makespan {
-				return page.Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
+				return page.Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()), minValues)}
 			}
-			return page.Series{Line: tailCurve(r.OfMeasured(l.Column))}
+			return page.Series{Line: tailCurve(r.OfMeasured(l.Column), minValues)}
 		})
 
 		_, maxX := p.Extent(0)
@@ -54,10 +61,10 @@ func (rep *Report) distributionPlots() (plots []page.Plot) {
 }
 
 // tailCurve returns the quantiles from minimum to maximum on a tail axis that reaches at least p90.
-func tailCurve(values []float64) (points [][2]float64) {
+func tailCurve(values []float64, minValues int) (points [][2]float64) {
 	const perDecade = 50
 	sorted := stats.Sorted(values)
-	if len(sorted) == 0 {
+	if len(sorted) < minValues {
 		return nil
 	}
 

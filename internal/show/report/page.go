@@ -45,7 +45,7 @@ type pageRun struct {
 
 // WriteHTML writes one self-contained page.
 func (rep *Report) WriteHTML(w io.Writer) error {
-	distributions := rep.distributionPlots()
+	distributions := rep.pageDistributions()
 	overTime, flatNote := rep.pagePlots()
 	data, err := rep.pageData(slices.Concat(distributions, overTime))
 	if err != nil {
@@ -56,8 +56,18 @@ func (rep *Report) WriteHTML(w io.Writer) error {
 		return err
 	}
 
+	tasks, err := rep.renderTasks()
+	if err != nil {
+		return err
+	}
 	opening := rep.opening()
-	body := h.Body(rep.header(opening), rep.sections(distributions, overTime, flatNote),
+	if rep.isAboutAgent() {
+		if err := rep.runs[0].describeAgent(opening); err != nil {
+			return err
+		}
+	}
+
+	body := h.Body(rep.header(opening), rep.sections(tasks, distributions, overTime, flatNote),
 		h.Footer(g.Text("Made by Reprise. This file holds every request and loads nothing.")),
 		h.Script(h.Type("application/json"), h.ID("data"), g.Raw(string(encoded))),
 		h.Script(h.Type("module"), g.Raw(pageScript())))
@@ -102,9 +112,7 @@ func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
 				}
 			}
 		}
-		if plot.Series != nil {
-			d.Plots = append(d.Plots, plot)
-		}
+		d.Plots = append(d.Plots, plot)
 	}
 
 	var p columnPacker

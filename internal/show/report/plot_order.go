@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -16,7 +17,7 @@ import (
 func (rep *Report) pagePlots() (shown []page.Plot, flatNote string) {
 	var constants []string
 	weights := rep.plotWeights()
-	for _, p := range rep.timePlots() {
+	for _, p := range lists.Filter(rep.timePlots(), page.Plot.IsWorthDrawing) {
 		levels := p.Levels()
 		// A constant latency still shows on which side of its target it lies.
 		hasTarget := slices.ContainsFunc(p.Series, func(s page.Series) bool { return s.Dashed })

@@ -14,7 +14,10 @@ import (
 )
 
 // Columns are the columns of per_request.csv that a report reads.
-var Columns = compare.Columns.With(runs.Columns{Numbers: []string{"instance", "prefill_instance", "cached_tokens"}})
+var Columns = compare.Columns.With(runs.Columns{
+	Texts:   []string{"session_id"},
+	Numbers: []string{"instance", "prefill_instance", "cached_tokens"},
+})
 
 // Options configure a report.
 type Options struct {

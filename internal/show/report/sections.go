@@ -6,6 +6,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 )
@@ -14,25 +15,25 @@ import (
 const widePlotWidth = 1016
 
 // sections renders the main part of the page. Only the lanes need the script.
-func (rep *Report) sections(distributions, overTime []page.Plot, flatNote string) g.Node {
+func (rep *Report) sections(tasks g.Node, distributions, overTime []page.Plot, flatNote string) g.Node {
 	outcomes := rep.outcomeTables()
 	frontierLeads := len(rep.systems) > 2 // two points draw no curve
+	frontiers := lists.Filter(rep.frontierPlots(), page.Plot.IsWorthDrawing)
+	hasRequests := rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 })
+
 	return h.Main(
-		g.If(frontierLeads, frontierSection(page.Section, rep.frontierPlots())),
+		g.If(rep.isAboutAgent(), tasks),
+		g.If(frontierLeads, frontierSection(page.Section, frontiers)),
 		rep.partsSection(),
+		g.If(!rep.isAboutAgent(), tasks),
 		rep.memorySection(),
 		rep.comparisonSection(),
-		rep.timeSection(overTime, flatNote),
-		g.If(!frontierLeads, frontierSection(rep.detailSection, rep.frontierPlots())),
+		g.If(overTime != nil, rep.timeSection(overTime, flatNote)),
+		g.If(!frontierLeads, frontierSection(rep.detailSection, frontiers)),
 		rep.metricsSection(),
 		g.If(len(outcomes) > 0, page.Section("ends", "How requests ended", g.Map(outcomes, page.HTMLTable))),
-		rep.detailSection("spread", "Latency of requests",
-			page.Paragraph("note",
-				"Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
-			h.Div(h.Class("plots"), g.Map(distributions, func(p page.Plot) g.Node {
-				return page.HTMLPlot(p, 280, 220)
-			}))),
-		rep.detailSection("lanes", "Requests on their instances", rep.ganttView()),
+		g.If(distributions != nil, rep.distributionSection(distributions)),
+		g.If(hasRequests, rep.detailSection("lanes", "Requests on their instances", rep.ganttView())),
 		rep.placementSection(),
 		rep.requestsSection(),
 		rep.detailSection("setup", "Setup", page.HTMLTable(rep.setupTable())),
@@ -45,6 +46,14 @@ func (rep *Report) detailSection(id, title string, content ...g.Node) g.Node {
 		return page.FoldedSection(id, title, content...)
 	}
 	return page.Section(id, title, content...)
+}
+
+func (rep *Report) distributionSection(plots []page.Plot) g.Node {
+	plot := func(p page.Plot) g.Node { return page.HTMLPlot(p, 280, 220) }
+	return rep.detailSection("spread", "Latency of requests",
+		page.Paragraph("note",
+			"Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
+		h.Div(h.Class("plots"), g.Map(plots, plot)))
 }
 
 func (rep *Report) memorySection() g.Node {
@@ -61,10 +70,18 @@ func (rep *Report) memorySection() g.Node {
 func (rep *Report) metricsSection() g.Node {
 	var tiles g.Node
 	tables := rep.keyMetricTables()
+	for i := range tables {
+		tables[i].Rows = slices.DeleteFunc(tables[i].Rows, isUnmeasured)
+	}
 	if !rep.hasSeveralRuns() {
 		tiles, tables = h.Div(h.Class("tiles"), g.Map(tables[0].Rows, htmlTile)), tables[1:]
 	}
 	return rep.detailSection("figures", "Key figures", tiles, g.Map(tables, page.HTMLTable))
+}
+
+// isUnmeasured reports whether a row has a name, but no value in any column.
+func isUnmeasured(row []page.Cell) bool {
+	return len(row) > 1 && page.All(row[1:], func(c page.Cell) bool { return c.Text == string(compare.NotMeasured) })
 }
 
 func frontierSection(section func(id, title string, content ...g.Node) g.Node, plots []page.Plot) g.Node {
@@ -104,6 +121,10 @@ func partKey(p compare.PartName) g.Node {
 
 func (rep *Report) partsSection() g.Node {
 	parts := rep.partBars()
+	if parts.Groups == nil {
+		return nil
+	}
+
 	group := func(b barGroup) g.Node {
 		if rep.hasSeveralRuns() {
 			return g.Group{h.H3(g.Text(b.Title)), g.Map(b.Bars, htmlBar)}
@@ -116,8 +137,7 @@ func (rep *Report) partsSection() g.Node {
 		rep.renderTaskBars(),
 		page.Paragraph("note", "Mean time of a request from arrival to last token, in parts that add up. "+parts.Note),
 		page.Toolbar(g.Map(parts.Legend, partKey)),
-		g.Map(parts.Groups, group),
-		g.If(len(parts.Groups) == 0, page.Paragraph("empty", parts.Empty)))
+		g.Map(parts.Groups, group))
 }
 
 // renderTaskBars renders the parts of the mean task time, or nothing if no run has recorded them.
@@ -160,10 +180,6 @@ func (rep *Report) timeSection(plots []page.Plot, flatNote string) g.Node {
 
 // ganttView renders the controls and the canvas on which the page's script draws the requests.
 func (rep *Report) ganttView() g.Node {
-	if !rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 }) {
-		return page.Paragraph("empty", rep.runs[0].whyEmpty())
-	}
-
 	option := func(r *run) g.Node { return h.Option(g.Text(r.Name)) }
 	return g.Group{page.Paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scriptedClass),
 		page.Paragraph("note", "Each bar is a request. Requests that overlap in time are drawn below each other."),

@@ -248,7 +248,7 @@ func studyPlot(p page.Plot, width, height float64) g.Node {
 
 // frontierSection shows the first plot of the frontier at full width. It is nil without one.
 func (s *Study) frontierSection(note string) g.Node {
-	if s.frontierPlots == nil {
+	if s.frontierPlots == nil || !s.frontierPlots[0].IsWorthDrawing() {
 		return nil
 	}
 	return page.Section(
@@ -271,7 +271,7 @@ func (s *Study) furtherPlots() []page.Plot {
 	if len(s.frontierPlots) > 1 {
 		plots = append(plots, s.frontierPlots[1:]...)
 	}
-	return plots
+	return lists.Filter(plots, page.Plot.IsWorthDrawing)
 }
 
 // WriteHTML writes one self-contained page, which has no script.

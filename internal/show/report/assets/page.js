@@ -68,6 +68,7 @@ async function main() {
   view.listeners.push(drawLanes, ...charts.filter(chart => chart.overTime).map(chart => () => chart.update()))
   for (const element of findAll('.zoom')) view.attach(element)
   findAll('#frontier .plot').forEach(describeMarks)
+  findAll('#tasks .chart').forEach(describeSteps)
   if (find('#frontier')) followFrontierChoice()
   followLegend(runs, () => {
     for (const chart of charts) chart.update()
@@ -75,7 +76,7 @@ async function main() {
   })
   followTheme(drawLanes)
   addEventListener('resize', drawLanes)
-  find('#lanes').addEventListener('toggle', drawLanes, { capture: true }) // a folded canvas has no size
+  find('#lanes')?.addEventListener('toggle', drawLanes, { capture: true }) // a folded canvas has no size
   drawLanes()
   root.dataset.ready = 'yes'
 }
@@ -83,6 +84,7 @@ async function main() {
 // By then every part of the joined script has run.
 addEventListener('DOMContentLoaded', () => main().catch(error => {
   root.classList.remove('live')
-  find('#lanes .empty').textContent = `The page's script failed: ${error}`
+  const notice = find('#lanes .empty') ?? find('footer')
+  notice.textContent = `The page's script failed: ${error}`
   throw error
 }))
