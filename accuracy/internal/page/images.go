@@ -130,21 +130,28 @@ func simulateSummary(sources config.Sources, t trace.Trace, onRow func(*metrics.
 	return result.Summary, nil
 }
 
+// shuffled returns the lengths in a random order that depends only on purpose.
+func shuffled(lengths []int32, purpose string) []int32 {
+	random := arrival.NewRand(1, purpose)
+	result := make([]int32, len(lengths))
+	for i, length := range lengths { // an inside-out Fisher-Yates shuffle
+		k := random.Below(uint64(i + 1))
+		result[i] = result[k]
+		result[k] = length
+	}
+	return result
+}
+
 // imageRequests returns the requests of a row. Their lengths cover their range evenly, in random order.
 func imageRequests(r *table.Row, asText bool) trace.Trace {
 	count, spread := r.Int("requests"), r.Number("spread")
 	lengths := func(column string) []int32 {
-		random := arrival.NewRand(1, column)
-		shuffled := make([]int32, count)
-
-		// An inside-out Fisher-Yates shuffle places each of the evenly spaced lengths.
-		for i := range shuffled {
-			k := random.Below(uint64(i + 1))
-			shuffled[i] = shuffled[k]
-			shuffled[k] = int32(max(1,
+		spaced := make([]int32, count)
+		for i := range spaced {
+			spaced[i] = int32(max(1,
 				math.Round(r.Number(column)*(1+float64(spread*(float64(2*i+1)/float64(count)-1))))))
 		}
-		return shuffled
+		return shuffled(spaced, column)
 	}
 
 	images := &trace.Details{

@@ -199,6 +199,12 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 		return nil, err
 	}
 
+	tails, err := simulateTails(tailsFile)
+	if err != nil {
+		return nil, err
+	}
+	tailRanges := addTails(parts, tails)
+
 	section, err := renderTemplate("readme", parts)
 	if err != nil {
 		return nil, err
@@ -221,5 +227,6 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 		{"accuracy/experts.svg", plotTPOT(outcomes, true)},
 		{results.TableFolder + "ranges.csv", results.RangeTable(results.SplitByRegion(rows))},
 		{results.TableFolder + "errors.csv", results.ErrorTable(results.HeldOutRows(rows))},
+		{results.TableFolder + "tails.csv", tailRanges},
 	}, err
 }

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// tailsFile holds published runs with their p99 latencies.
+const tailsFile = "accuracy/tails.csv"
+
+// tailValue is a p99 latency of a published run.
+type tailValue struct {
+	publisher       string
+	metric          string // such as [calibration.ITL]
+	isDisaggregated bool
+
+	measuredMs, predictedMs float64
+}
+
+// simulateTails predicts every p99 in a table of published runs.
+func simulateTails(path string) (values []tailValue, err error) {
+	runs, err := readTable(path)
+	if err != nil {
+		return nil, err
+	}
+
+	for row := range runs.Rows() {
+		summary, err := simulateSummary(tailSources(row), tailRequests(row), nil)
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", path, row.Line(), err)
+		}
+		summaryJSON, err := json.Marshal(summary)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, metric := range tailMetrics {
+			key := "p99_" + metric + "_ms" // of the table and of the summary
+			if row.Word(key) == "" {
+				continue
+			}
+			values = append(values, tailValue{
+				publisher:       row.Text("publisher"),
+				metric:          metric,
+				isDisaggregated: len(summary.Deployments) > 1,
+				measuredMs:      row.Number(key),
+				predictedMs:     gjson.GetBytes(summaryJSON, key).Float(),
+			})
+		}
+	}
+	return values, runs.Err()
+}
+
+// tailSources returns the servers and the clients of a run.
+func tailSources(row *table.Row) config.Sources {
+	sources := config.Sources{
+		ServerCommand: row.Text("server_command"),
+		Set:           append(strings.Fields(row.Word("set")), "latency.gpu="+row.Text("gpu")),
+		Traceless:     true,
+	}
+
+	// The image brings the defaults of its version.
+	if arguments, isVLLM := strings.CutPrefix(sources.ServerCommand, "vllm serve "); isVLLM {
+		sources.ServerCommand = "docker run vllm/vllm-openai:v" + row.Text("version") + " " + arguments
+	}
+	if row.Text("lengths") == "fixed" { // these benchmarks send random tokens
+		sources.Set = append(sources.Set, "latency.routing=random")
+	}
+	if clients := row.Word("clients"); clients != "" {
+		sources.Set = append(sources.Set, "arrival.mode=concurrency", "arrival.concurrency="+clients)
+	}
+	return sources
+}
+
+// lengthShapes gives evenly spaced quantiles, from the minimum to the maximum, for each value of the column "lengths".
+// Those of ShareGPT come from the results in https://github.com/simon-mo/vLLM-Benchmark.
+var lengthShapes = map[string]struct{ input, output []float64 }{
+	"fixed":   {input: []float64{1, 1}, output: []float64{1, 1}},
+	"uniform": {input: []float64{0, 1}, output: []float64{0, 1}},
+	"sharegpt": {
+		input:  []float64{4, 10, 15, 24, 40, 76, 187, 303, 403, 615, 933},
+		output: []float64{4, 11, 22, 37, 100, 173, 238, 306, 385, 510, 844},
+	},
+}
+
+// tailRequests returns requests with the mean lengths and the mean rate of a run.
+func tailRequests(row *table.Row) trace.Trace {
+	shape, isKnown := lengthShapes[row.Text("lengths")]
+	if !isKnown {
+		row.Fail("lengths", row.Text("lengths"), "fixed, uniform or sharegpt")
+		shape = lengthShapes["fixed"]
+	}
+
+	count := row.Int("requests")
+	inputs := shuffled(spacedLengths(shape.input, row.Number("input"), count), "input")
+	outputs := shuffled(spacedLengths(shape.output, row.Number("output"), count), "output")
+
+	var tasks []*trace.Task
+	for i, releaseMs := range poissonArrivalsMs(row.Optional("rate"), count) {
+		node := trace.Node{ID: fmt.Sprint(i), InputTokens: inputs[i], OutputTokens: outputs[i], Extends: -1}
+		tasks = append(tasks, &trace.Task{ID: node.ID, ReleaseMs: releaseMs, Nodes: []trace.Node{node}})
+	}
+	return trace.Of(trace.Header{}, tasks...)
+}
+
+// spacedLengths returns ascending lengths that follow the quantiles of a distribution, scaled to a mean.
+func spacedLengths(quantiles []float64, mean float64, count int) []int32 {
+	unscaled := make([]float64, count)
+	total := 0.0
+	for i := range unscaled {
+		below, fraction := math.Modf(float64((2*i+1)*(len(quantiles)-1)) / float64(2*count))
+		low, high := quantiles[int(below)], quantiles[int(below)+1]
+		unscaled[i] = low + float64(fraction*(high-low))
+		total += unscaled[i]
+	}
+
+	lengths := make([]int32, count)
+	for i := range lengths {
+		lengths[i] = int32(max(1, math.Round(unscaled[i]*mean*float64(count)/total)))
+	}
+	return lengths
+}
+
+// poissonArrivalsMs returns Poisson arrivals that are stretched to exactly a rate, as those of vllm bench serve are.
+// At a rate of 0, all requests arrive at once.
+func poissonArrivalsMs(perSecond float64, count int) []float64 {
+	arrivals := make([]float64, count)
+	if perSecond == 0 {
+		return arrivals
+	}
+
+	random := arrival.NewRand(1, "arrivals")
+	elapsed := 0.0
+	for i := range arrivals {
+		elapsed += random.Exponential()
+		arrivals[i] = elapsed
+	}
+
+	durationMs := 1000 * float64(count) / perSecond
+	for i := range arrivals {
+		arrivals[i] *= durationMs / elapsed
+	}
+	return arrivals
+}
