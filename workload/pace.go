@@ -42,13 +42,21 @@ func parseDurationRule(text string) (rule durationRule, ok bool) {
 	return rule, false
 }
 
-// collectDurations reads the recorded durations of a kind of node.
+// collectDurations reads the recorded durations of a kind of node. Pauses between turns are waits without a name.
 func (r *durationRule) collectDurations(t trace.Trace, kind trace.Kind) error {
 	r.durationsByName = map[string][]float64{}
+	withPauses := kind == trace.Think && tasks.HasPausesInEdges(t.Header())
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
-			if n := &task.Nodes[i]; n.Kind == kind {
+			n := &task.Nodes[i]
+			if n.Kind == kind {
 				r.durationsByName[n.Name] = append(r.durationsByName[n.Name], n.DurationMs)
+			}
+
+			for _, e := range n.After {
+				if previous := &task.Nodes[e.From]; withPauses && tasks.IsPause(previous, n, e) {
+					r.durationsByName[""] = append(r.durationsByName[""], pauseMs(previous, n, e))
+				}
 			}
 		}
 		return nil
@@ -96,12 +104,14 @@ func Paced(t trace.Trace, s Settings, seed uint64) (trace.Trace, error) {
 	if !changesDurations {
 		return t, nil
 	}
+
+	changesPauses := rules[trace.Think].kind != PaceRecorded && tasks.HasPausesInEdges(t.Header())
 	return &tasks.Derived{
 		Head:   t.Header(),
 		Counts: *t.Report(),
 		Open: func() (trace.Source, error) {
 			source, err := t.Tasks()
-			return &pacedSource{source, rules[:], seed}, err
+			return &pacedSource{Source: source, rules: rules[:], seed: seed, changesPauses: changesPauses}, err
 		},
 	}, nil
 }
@@ -111,6 +121,8 @@ type pacedSource struct {
 	trace.Source
 	rules []durationRule // by kind of node
 	seed  uint64
+
+	changesPauses bool // the rule for waits also applies to the pauses between turns
 }
 
 // Next modifies a copy, because an in-memory trace may return the same task on every pass.
@@ -125,6 +137,26 @@ func (s *pacedSource) Next() (*trace.Task, error) {
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		n.DurationMs = s.rules[n.Kind].durationMs(t.ID, n, s.seed)
+		if s.changesPauses {
+			n.After = s.pacedEdges(t, n)
+		}
 	}
 	return t, nil
+}
+
+// pacedEdges returns the edges of a node, with the pause after the previous turn set by the rule for waits. The new
+// pause counts from that turn's answer, even if the log has only the time between the two arrivals.
+func (s *pacedSource) pacedEdges(t *trace.Task, n *trace.Node) []trace.Edge {
+	edges := slices.Clone(n.After)
+	for i, e := range edges {
+		previous := &t.Nodes[e.From]
+		if !tasks.IsPause(previous, n, e) {
+			continue
+		}
+
+		wait := trace.Node{ID: n.ID, DurationMs: pauseMs(previous, n, e)}
+		edges[i].Trigger = trace.Completion
+		edges[i].DelayMs = s.rules[trace.Think].durationMs(t.ID, &wait, s.seed)
+	}
+	return edges
 }

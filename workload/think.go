@@ -22,7 +22,7 @@ type thinkSpread struct {
 // newThinkSpread returns the spread of a pool's tasks. It is zero if none has a think time that varies.
 func (d *Driver) newThinkSpread(fraction float64, pool *transform.Pool) thinkSpread {
 	s := thinkSpread{fraction: fraction, capMs: capMs(d.idleCaps.TaskS), seed: d.seed}
-	s.delaysIncludeTools = d.trace.Header().Source.Format == "agentic-mooncake"
+	s.delaysIncludeTools = tasks.DelaysIncludeTools(d.trace.Header())
 	for i := 0; fraction > 0 && i < pool.Len(); i++ {
 		if s.varyTask(pool.Repeated(i)) {
 			return s
@@ -31,16 +31,23 @@ func (d *Driver) newThinkSpread(fraction float64, pool *transform.Pool) thinkSpr
 	return thinkSpread{}
 }
 
-// thinkMs returns the part of an edge's delay that is think time: the pause between two calls of a session.
+// thinkMs returns the part of an edge's delay that is think time.
 func (s thinkSpread) thinkMs(from, to *trace.Node, e trace.Edge) float64 {
-	joinsTurns := from.Kind == trace.LLM && to.Kind == trace.LLM && from.Session == to.Session
+	if s.delaysIncludeTools {
+		return 0
+	}
+	return pauseMs(from, to, e)
+}
+
+// pauseMs returns the part of an edge's delay that is a pause between two calls of a session.
+func pauseMs(from, to *trace.Node, e trace.Edge) float64 {
 	switch {
-	case !joinsTurns || s.delaysIncludeTools:
+	case !tasks.AreTurns(from, to):
 		return 0
 	case e.Trigger == trace.Completion:
 		return e.DelayMs
 	case e.Trigger == trace.Dispatch:
-		return e.DelayMs - expectedMs(from) // this delay counts from the start of the earlier call
+		return max(0, e.DelayMs-expectedMs(from)) // this delay counts from the start of the earlier call
 	}
 	return 0
 }

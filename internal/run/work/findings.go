@@ -1,7 +1,11 @@
 package work
 
 import (
+	"slices"
+
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -14,20 +18,19 @@ func Findings(t trace.Trace, arrival workload.Settings) (metrics.Findings, error
 		return nil, err
 	}
 
-	hasKind := map[trace.Kind]bool{}
+	var hasKind map[trace.Kind]bool
 	if arrival.Tools != "" || arrival.Think != "" {
-		err = trace.Each(t, func(task *trace.Task) error {
-			for i := range task.Nodes {
-				hasKind[task.Nodes[i].Kind] = true
-			}
-			return nil
-		})
+		hasKind, err = playedKinds(t, arrival)
 	}
 	if arrival.Tools != "" && !hasKind[trace.Tool] {
 		findings.Join(metrics.NoEffect("arrival.tools", "this trace has no tools"))
 	}
 	if arrival.Think != "" && !hasKind[trace.Think] {
-		findings.Join(metrics.NoEffect("arrival.think", "this trace has no waits"))
+		reason := "this trace has no waits"
+		if t.Report().Independent && arrival.Users == nil {
+			reason += ", and the pauses in a log's sessions change only under --users"
+		}
+		findings.Join(metrics.NoEffect("arrival.think", reason))
 	}
 
 	report := t.Report()
@@ -39,6 +42,31 @@ func Findings(t trace.Trace, arrival workload.Settings) (metrics.Findings, error
 		findings.Join(metrics.NoEffect("arrival.idle_caps", "no request of this trace waits for another"))
 	}
 	return findings, err
+}
+
+// playedKinds returns the kinds of node that a load plays. A pause between two turns counts as a wait.
+func playedKinds(t trace.Trace, arrival workload.Settings) (hasKind map[trace.Kind]bool, err error) {
+	if arrival.Users != nil {
+		t, err = transform.Variant(t, "sessions", transform.JoinSessions)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	hasKind = map[trace.Kind]bool{}
+	playsPauses := tasks.HasPausesInEdges(t.Header()) && arrival.Turns != workload.TurnsRecorded
+	return hasKind, trace.Each(t, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			n := &task.Nodes[i]
+			hasKind[n.Kind] = true
+
+			isPause := func(e trace.Edge) bool { return tasks.IsPause(&task.Nodes[e.From], n, e) }
+			if playsPauses && slices.ContainsFunc(n.After, isPause) {
+				hasKind[trace.Think] = true
+			}
+		}
+		return nil
+	})
 }
 
 // DurationFindings reports a duration that has no effect, because all tasks of an open loop start before its end.
