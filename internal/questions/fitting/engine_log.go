@@ -120,6 +120,9 @@ func LogFindings(log *enginelog.Log) (findings metrics.Findings) {
 			"%s mixes the throughput lines of several servers without their names, so each line is taken to cover 10 s, and their number is a guess: "+
 				"start each line with its server's name, as kubectl logs --prefix does.", log.Name)
 	}
+	if log.MissingLines != "" {
+		findings.Add("deployment_reading", "%s: %s.", log.Name, log.MissingLines)
+	}
 	if log.Deduplicated {
 		findings.Add("thin_evidence",
 			"Ray has dropped repeated lines of %s, so its counts are too low: start Ray with RAY_DEDUP_LOGS=0.",

@@ -2,6 +2,7 @@ package enginelog
 
 import (
 	"bufio"
+	"cmp"
 	"io"
 )
 
@@ -16,11 +17,14 @@ type jsonDocument struct {
 	jsonTokens
 	onRecord func(logRecord) error
 	loki     lokiStreams
+	insights insightsAnswer // of the current outermost object
 }
 
-// eachJSONRecord calls read for each record of one or more JSON documents. The text may be cut off anywhere.
+// eachJSONRecord calls read for each record of one or more JSON documents. The text may be cut off anywhere. After
+// the last record, it returns a [partialDownload] if a document says that it lacks some.
 func eachJSONRecord(text *bufio.Reader, read func(logRecord) error) error {
 	d := jsonDocument{jsonTokens: jsonTokens{source: text}, onRecord: read}
+	var partial error
 	for d.err == nil {
 		switch d.next() {
 		case '[':
@@ -31,13 +35,17 @@ func eachJSONRecord(text *bufio.Reader, read func(logRecord) error) error {
 			if outermost.hasLine() {
 				d.emitRecord(outermost)
 			}
+
+			d.insights.status = outermost["status"]
+			partial = cmp.Or(partial, d.insights.check())
+			d.insights = insightsAnswer{}
 		}
 	}
 
 	if d.err != io.EOF {
 		return d.err
 	}
-	return d.loki.eachRecord(read)
+	return cmp.Or(d.loki.eachRecord(read), partial)
 }
 
 func (r logRecord) hasLine() bool {
@@ -66,6 +74,7 @@ func (d *jsonDocument) readList(depth int) {
 	}
 
 	if len(namedFields) > 0 {
+		d.insights.numRows++
 		d.emitRecord(namedFields)
 	}
 }
@@ -95,7 +104,12 @@ func (d *jsonDocument) readObject(record logRecord, path string, depth int, inLi
 		}
 
 		key := path + d.stringValue()
-		switch value := d.next(); {
+		value := d.next()
+		if key == "statistics.recordsMatched" {
+			d.insights.matchedRecords = d.skippedNumber()
+		}
+
+		switch {
 		case value == '}' || value == ']': // the last value was no token, such as a number
 			return
 		case value == '"':

@@ -48,7 +48,7 @@ func isDownload(head []byte) bool {
 	// lead is the number of engine lines less that of other lines. Reading stops once either side is far ahead.
 	const clearLead = 200
 	lead := 0
-	_ = eachRecord(head, bytes.NewReader(head), func(r logRecord) error { // the only error is the one below
+	_ = eachRecord(head, bytes.NewReader(head), func(r logRecord) error { // only the lead matters
 		if _, text := r.downloadedText(); engineLine.MatchString(text) || r["levelname"] != "" {
 			lead++
 		} else if !strings.HasPrefix(text, " ") {

@@ -159,3 +159,38 @@ func TestOnlyADownloadIsRefusedForItsSize(t *testing.T) {
 		expect.Equal(t, name, errors.Is(CheckSize(path), errLargeDownload), name != "JSON Lines")
 	}
 }
+
+func TestOverlappingPagesOfLokiCountEachLineOnce(t *testing.T) {
+	layout := downloadLayouts["Loki"]
+	pages := layout.write(at(0, 10), "a", "b") + layout.write(at(0, 10, 20), "a", "b")
+	expect.Equal(t, "samples", samplesByServer(t, pages), map[string]int{"a": 3, "b": 3})
+
+	const sameMoment = `[{"values": [["1", "x"], ["1", "y"]], "stream": {"pod": "a"}},
+		{"values": [["1", "x"]], "stream": {"pod": "b"}},
+		{"values": [["1", "x"], ["1", "y"], ["2", "x"]], "stream": {"pod": "a"}}]`
+	var lines []string
+	err := eachRecord([]byte(sameMoment), strings.NewReader(sameMoment), func(r logRecord) error {
+		lines = append(lines, r["pod"]+r["line"])
+		return nil
+	})
+
+	expect.NoError(t, err)
+	expect.Equal(t, "lines", lines, []string{"ax", "ay", "bx", "ax"})
+}
+
+func TestAPartialAnswerOfCloudWatchIsReadAndNamed(t *testing.T) {
+	for _, c := range []struct{ fields, want string }{
+		{fields: `"statistics": {"recordsMatched": 3.0, "recordsScanned": 90.0}, "status": "Complete"`},
+		{fields: `"statistics": {"recordsMatched": 3.0}, "status": "Running"`, want: "the status Running"},
+		{fields: `"status": "Complete", "statistics": {"recordsMatched" : 4.0 }`, want: "3 of the 4 matching lines"},
+	} {
+		layout := downloadLayouts["get-query-results"]
+		layout.document = `{"results": [%s], ` + c.fields + "}"
+
+		log, err := Read("", strings.NewReader(layout.write(at(0, 10, 20), "a")), nil)
+
+		expect.NoError(t, err)
+		expect.Equal(t, "samples", len(log.Recent), 3)
+		expect.Says(t, c.fields, log.MissingLines, c.want)
+	}
+}

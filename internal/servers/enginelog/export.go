@@ -2,6 +2,7 @@ package enginelog
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -32,10 +33,15 @@ type exportFormat struct {
 // readAll reads the lines of a text, the oldest first.
 func (r *logReader) readAll(text io.Reader) error {
 	lines := lineOrder{reader: r}
-	if err := eachLine(text, lines.add); err != nil {
+	err := eachLine(text, lines.add)
+	partial, isPartial := errors.AsType[partialDownload](err)
+	if err != nil && !isPartial {
 		return err
 	}
-	return lines.finish()
+
+	err = lines.finish()
+	r.log.MissingLines = string(partial)
+	return err
 }
 
 // lineOrder hands lines to a reader, the oldest first. It holds them back until their order is known, and to the end

@@ -12,6 +12,7 @@ import (
 type jsonTokens struct {
 	source     *bufio.Reader
 	lastString []byte // with its quotes and escapes
+	skipped    []byte // the start of the text before the last token, such as a colon and a number
 	err        error  // ends the tokens; io.EOF at the end of the text
 }
 
@@ -20,6 +21,9 @@ const noToken = 0
 
 // next returns the first byte of the next token.
 func (t *jsonTokens) next() byte {
+	const maxSkippedBytes = 32
+	t.skipped = t.skipped[:0]
+
 	var previous, c byte
 	for t.err == nil {
 		previous = c
@@ -36,6 +40,10 @@ func (t *jsonTokens) next() byte {
 		case '/':
 			if previous == '/' {
 				_, t.err = t.source.ReadBytes('\n')
+			}
+		default:
+			if c > ' ' && len(t.skipped) < maxSkippedBytes {
+				t.skipped = append(t.skipped, c)
 			}
 		}
 	}
@@ -62,6 +70,11 @@ func (t *jsonTokens) readString() {
 }
 
 func (t *jsonTokens) stringValue() string { return gjson.ParseBytes(t.lastString).Str }
+
+// skippedNumber returns the number between a key and the last token, or 0.
+func (t *jsonTokens) skippedNumber() float64 {
+	return gjson.ParseBytes(bytes.TrimPrefix(t.skipped, []byte(":"))).Num
+}
 
 // untilClosed yields the remaining tokens of the current list or object. The caller must read or skip any list or
 // object that a token opens.

@@ -37,6 +37,8 @@ type Log struct {
 	Recent []Sample
 	// Deduplicated reports that Ray has dropped lines, so the counts are too low.
 	Deduplicated bool
+	// MissingLines says why a download lacks lines by its own account, and what to do. Otherwise it is "".
+	MissingLines string
 
 	Engines []*Source // of the included servers, sorted by name and rank
 	Deaths  []Death   // of any server and start, sorted by name

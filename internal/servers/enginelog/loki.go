@@ -13,6 +13,7 @@ type lokiStreams struct {
 
 type lokiLine struct {
 	Stream int
+	TimeNs int64
 	Text   string
 }
 
@@ -37,7 +38,7 @@ func (s *lokiStreams) readValues(tokens *jsonTokens) {
 		previousNs = timeNs
 
 		s.hasOpenStream = true
-		s.lines.add(timeNs, lokiLine{Stream: len(s.servers), Text: text}, len(text))
+		s.lines.add(timeNs, lokiLine{Stream: len(s.servers), TimeNs: timeNs, Text: text}, len(text))
 	}
 }
 
@@ -64,9 +65,22 @@ func (s *lokiStreams) closeStream(server string) {
 	s.hasOpenStream = false
 }
 
-// eachRecord calls read for the lines of all streams, the oldest first.
+// eachRecord calls read for the lines of all streams, the oldest first. Pages of an answer may overlap, so it drops a
+// line that repeats another's server, time and text.
 func (s *lokiStreams) eachRecord(read func(logRecord) error) error {
+	var nowNs int64
+	seenNow := map[serverLine]bool{}
 	return s.lines.each(func(line lokiLine) error {
-		return read(logRecord{"pod": s.servers[line.Stream], "line": line.Text})
+		if line.TimeNs != nowNs {
+			nowNs = line.TimeNs
+			clear(seenNow)
+		}
+
+		key := serverLine{Server: s.servers[line.Stream], Text: line.Text}
+		if seenNow[key] {
+			return nil
+		}
+		seenNow[key] = true
+		return read(logRecord{"pod": key.Server, "line": key.Text})
 	})
 }

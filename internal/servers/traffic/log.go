@@ -140,6 +140,9 @@ func (l *serverLog) lacksCounts() bool {
 }
 
 func (o *observation) addLogNotes(log *enginelog.Log) {
+	if log.MissingLines != "" {
+		o.notes = append(o.notes, log.MissingLines)
+	}
 	if log.Others > 0 {
 		o.notes = append(o.notes,
 			"the traffic includes that of "+human.Plural(log.Others, "server")+
