@@ -382,8 +382,12 @@ func (r *fleetReader) readRouter(poolIndex, enginesPerServer int) {
 	serverPool, router := &r.fleet.Pools[poolIndex], r.fleet.Router
 	byProgram := r.config.policyProgram != nil && r.config.policyProgram.Plays(policy.Router)
 
+	if byProgram || r.replacesRouter(serverPool.Role) {
+		return
+	}
+
+	r.record.Unmodelled = append(r.record.Unmodelled, router.OverridingVariables(serverPool.Command())...)
 	switch {
-	case byProgram, r.replacesRouter(serverPool.Role):
 	case router != nil:
 		translation, gap := router.Translate(serverPool.Role)
 		if gap != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 // dynamoFrontend follows router_args.py and kv_router_args.py in dynamo/common/configuration/groups of NVIDIA Dynamo.
@@ -121,4 +122,28 @@ func (r *Router) HiddenFlags() (variables []string) {
 		variables = append(variables, script.Variables(script.Join(words...).Text())...)
 	}
 	return variables
+}
+
+// OverridingVariables names the variables with which a worker of Dynamo states other router settings than its frontend
+// has (WorkerRouterConfig). The router may be nil.
+func (r *Router) OverridingVariables(worker *servercmd.Command) (names []string) {
+	if !worker.IsDynamo() {
+		return nil
+	}
+
+	frontend := Router{program: dynamoFrontend, flags: map[string][]script.Word{}}
+	if r != nil && r.IsDynamo() {
+		frontend = *r
+	}
+
+	variables := worker.Variables()
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		changed := frontend
+		changed.flags = maps.Clone(frontend.flags)
+		changed.parseDynamo(nil, dynamoFlagOf(name, variables[name]))
+		if !changed.Equal(&frontend) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
