@@ -118,6 +118,10 @@ func buildPolicy[S, P any](
 	var problems setting.Problems
 	var zero P
 	kind, known := kinds[name]
+	if implied := impliedKind(kinds, parameters); name == "" && implied != "" {
+		missing := usererr.New("%s is not set", usererr.This).Remedy("Add it, as in %s", usererr.This.To(implied))
+		return zero, invalid.Setting(category, name, missing)
+	}
 	if !known {
 		invalid.CheckName(&problems, category, category, name, slices.Sorted(maps.Keys(kinds))...)
 		return zero, problems.Err()
@@ -149,6 +153,16 @@ func buildPolicy[S, P any](
 		return zero, err
 	}
 	return policy, nil
+}
+
+// impliedKind returns the only kind that has one of the parameters that are set, or "".
+func impliedKind[S, P any](kinds map[string]policyKind[S, P], parameters []parameter) string {
+	for _, param := range parameters {
+		if names := kindsUsing(kinds, param.key); param.isSet && len(names) == 1 {
+			return names[0]
+		}
+	}
+	return ""
 }
 
 func (k policyKind[S, P]) hasParameter(key string) bool {

@@ -201,6 +201,13 @@ func sectionMismatch(n ast.Node, section reflect.Value, path string) *usererr.Er
 		}
 	}
 
+	// A lone number in place of a distribution is a fixed one, which takes two keys.
+	isNumber := n.Type() == ast.IntegerType || n.Type() == ast.FloatType
+	if isNumber && slices.Contains(keyNames(section), "distribution") {
+		return message.Remedy("Set both keys of a fixed value: %s %s",
+			usererr.Key(path+".distribution").To("fixed"), usererr.Key(path+".value").To(n.GetToken().Value))
+	}
+
 	// A lone value is most likely meant for one of these keys.
 	mainKeys := []string{"backend", "mode", "policy", "gpu", "path"}
 	for _, name := range append(mainKeys, keyNames(section)...) {

@@ -369,7 +369,7 @@ func (c *columnSet) validateHeader(place trace.Place, head []byte) error {
 		switch candidates := c.byRole[role]; {
 		case len(candidates) == 0 && role != roleArrival:
 			message := usererr.New("no column is known to hold the %s tokens", roleSettingKeys[role]).
-				Remedy("Say which column is which: %s", c.suggestFlags(head)).
+				Advise("trace.column", "Say which column is which: %s", c.suggestFlags(head)).
 				Remedy("Or add a column named %s.", roleNameExamples[role]).
 				Remedy("%s", c.describeColumns())
 			return place.Fault("", c.nameList(), "a column "+roleNameExamples[role]).Worded(message)

@@ -3,6 +3,7 @@
 package logruns
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/record"
@@ -52,12 +54,12 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 
 			sources, err := s.Sources(path, slices.Concat(paths...))
 			if err != nil {
-				return nil, err
+				return nil, withConversion(path, err)
 			}
 			for _, source := range sources {
 				dir, err := s.Write(source)
 				if err != nil {
-					return nil, err
+					return nil, withConversion(path, err)
 				}
 				hitRatioByDir[dir], err = prefixHitRatio(source)
 				if err != nil {
@@ -80,6 +82,18 @@ func (s *Set) Open(paths [][]string, want runs.Columns) ([][]*runs.Run, error) {
 		}
 	}
 	return groups, err
+}
+
+// withConversion says where the flags go that the error of a log advises. The commands that open several logs have none
+// for reading them.
+func withConversion(path string, err error) error {
+	message := usererr.Of(err)
+	if message.Advice().Text == "" && !errors.Is(err, measurement.ErrNoArrivals) {
+		return err
+	}
+	return message.Advise("",
+		`This command has no flags for reading a log. Add them to "reprise trace convert %s --out FILE.jsonl", and give that file.`,
+		shell.Quote(path))
 }
 
 // prefixHitRatio computes [runs.Run].PrefixHitRatio from the prompts of a recording that has no recorded cache hits. It

@@ -150,8 +150,8 @@ func (r *comparedRun) fleetResized() bool {
 	return r.Figure(summarykey.ScalingStarted)+r.Figure(summarykey.ScalingStopped) > 0
 }
 
-// testChange runs the statistical test of c.Method on positive, finite values. reason explains a missing interval if
-// the method normally gives one.
+// testChange runs the statistical test of c.Method on positive, finite values. reason explains a missing interval or
+// p-value if the method normally gives one.
 func (c *comparison) testChange(
 	f *Figure, e *Estimate, resampled [2][]stats.Resampled,
 ) (_ stats.Change, reason string) {
@@ -184,9 +184,12 @@ func (c *comparison) testChange(
 		return change, "per_request.csv has too few values"
 	}
 
-	// The intervals of the mean TTFT have a coverage of only 79 to 91 %, so it gets no p-value.
 	if f.Key == "mean_ttft" {
 		change.P = math.NaN()
+		if f.Primary {
+			return change, "with one run a side, its 95 % interval holds in only 79 to 91 % of cases" + needsSeeds +
+				", or judge a percentile"
+		}
 	}
 	return change, ""
 }

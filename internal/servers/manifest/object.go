@@ -175,7 +175,8 @@ func (s *objectSet) noServerError() error {
 			`Give the output of "docker compose config", or the command that the image runs with --server-command.`)
 	}
 	return err.Remedy(
-		`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`)
+		`If an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml".`).
+		Advise("", "If it creates only Pods, as KubeAI does, give the command of one with --server-command.")
 }
 
 // nestedMapping is a YAML mapping with the path to it from the root of its object.

@@ -243,6 +243,9 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 // ErrNoTimes is the cause of rejecting a log that only describes traffic.
 var ErrNoTimes = usererr.New("the file has no measured times")
 
+// ErrNoArrivals is the cause of rejecting a log in which no column is known to hold the arrival times.
+var ErrNoArrivals = usererr.Needs("the log", "each request's arrival time beside its measured times")
+
 var (
 	errUnmeasured = usererr.Of(ErrNoTimes).
 			Remedy("Give a request log with each request's arrival time and a column such as ttft_ms or latency_ms.")
@@ -262,7 +265,7 @@ func unmeasuredError(r *trace.Report, fallback error) error {
 	}
 
 	note := notes[first]
-	err := usererr.Needs("the log", "each request's arrival time beside its measured times")
+	err := usererr.Of(ErrNoArrivals)
 	if note.Advice.Text != "" {
 		return err.Advise(note.Advice.Key, "%s", human.Sentence(note.Text))
 	}
