@@ -60,6 +60,9 @@ type Assumed struct {
 
 	EqualLengths bool `json:"equal_lengths,omitempty"` // the lengths do not vary around their means
 	FromTurns    bool `json:"from_turns,omitempty"`    // cache hits come from earlier turns, not a shared prefix
+	TurnsAtOnce  bool `json:"turns_at_once,omitempty"` // each turn of a conversation follows the last without a pause
+
+	JobRequests int `json:"job_requests,omitempty"` // the size of a batch job whose tasks are conversations
 
 	// The minimum and maximum of the sampled lengths in tokens, unless the lengths are equal.
 	InputRange  [2]int `json:"input_range,omitzero"`
@@ -92,6 +95,9 @@ func (a *Assumed) formatMeans() string {
 	}
 	if a.FromTurns {
 		text += " from each conversation's earlier turns"
+	}
+	if a.TurnsAtOnce {
+		text += ", turns follow at once"
 	}
 	if a.PauseS > 0 {
 		text += ", think times of " + human.Bound(1000*a.PauseS)
@@ -140,7 +146,8 @@ func (l *Load) String() string {
 // descriptionParts describes the load that was asked for, and what ran of it. It is nil for a trace as recorded.
 func (l *Load) descriptionParts() (parts []string) {
 	if l.Assumed != nil && l.IsJob() {
-		job := human.Join(", ", "a batch job of "+human.Counted(l.Tasks, "request"), l.formatRequested())
+		numRequests := max(l.Tasks, l.Assumed.JobRequests)
+		job := human.Join(", ", "a batch job of "+human.Counted(numRequests, "request"), l.formatRequested())
 		if l.Assumed.ClientsStart != "" {
 			return []string{job + ", " + l.Assumed.String()}
 		}

@@ -36,7 +36,7 @@ func isCountedLoop(arrivals *workload.Settings, w metrics.Window, limits workloa
 
 // HasClients reports whether a number of clients sets the load, each of which sends its requests back to back.
 func HasClients(arrivals *workload.Settings) bool {
-	return withoutPauses(arrivals) && arrivals.Rate == nil
+	return WithoutPauses(arrivals) && arrivals.Rate == nil
 }
 
 // checkJob requires a batch job to have a valid limits.requests as its size, and no arrival.scale.

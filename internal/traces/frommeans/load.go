@@ -101,8 +101,8 @@ func CheckLoad(arrivals *workload.Settings, limits workload.Limits) error {
 	return invalid.InSection("arrival", problems.Err())
 }
 
-// withoutPauses reports whether slots send their calls back to back, as a benchmark does.
-func withoutPauses(arrivals *workload.Settings) bool {
+// WithoutPauses reports whether slots send their calls back to back, as a benchmark does.
+func WithoutPauses(arrivals *workload.Settings) bool {
 	return arrivals.Mode == workload.ModeConcurrency && arrivals.Users == nil
 }
 
@@ -173,7 +173,7 @@ func (t *Traffic) Load(arrivals *workload.Settings, window *metrics.Window,
 func (t *Traffic) RampMs(arrivals *workload.Settings, w *metrics.Window) float64 {
 	warmUp := cmp.Or(w.WarmUp, &metrics.WarmUp{})
 	switch {
-	case !withoutPauses(arrivals) || arrivals.Capped() || arrivals.Profile == nil || warmUp.Tasks != nil:
+	case !WithoutPauses(arrivals) || arrivals.Capped() || arrivals.Profile == nil || warmUp.Tasks != nil:
 		return 0
 	case warmUp.Seconds != nil && *warmUp.Seconds > 0:
 		return 1000 * *warmUp.Seconds / 2
@@ -193,7 +193,7 @@ func fillWindow(w *metrics.Window, conversationS, windowS float64) (endS float64
 func (t *Traffic) loadAtRate(
 	rate float64, arrivals *workload.Settings, window *metrics.Window, seed uint64, keepAllTurns bool,
 ) (trace.Trace, error) {
-	timing := callTiming{hasPauses: !withoutPauses(arrivals), untilMs: math.Inf(1)}
+	timing := callTiming{hasPauses: !WithoutPauses(arrivals), untilMs: math.Inf(1)}
 	endS := t.fillWindowAtRate(window, arrivals, rate)
 	if message := checkRunSize(rate, endS); message != nil {
 		return nil, invalid.Setting("arrival.rate", *arrivals.Rate, message)
@@ -246,7 +246,7 @@ func (t *Traffic) warmUpConversationS(arrivals *workload.Settings, rate float64)
 // conversationS returns the usual time of a conversation, with its pauses. A user pauses even after a single call.
 func (t *Traffic) conversationS(arrivals *workload.Settings) float64 {
 	turnS := t.callS()
-	if arrivals.Users != nil || (!withoutPauses(arrivals) && t.repeatedFraction() > 0) {
+	if arrivals.Users != nil || (!WithoutPauses(arrivals) && t.repeatedFraction() > 0) {
 		turnS += t.PauseS
 	}
 	return t.meanTurns() * turnS
@@ -322,6 +322,7 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 		Images: t.Images, ImageTokens: t.ImageTokens,
 	}
 	load.Assumed.FromTurns = t.SystemPrompt == 0 && t.repeatedFraction() > 0
+	load.Assumed.TurnsAtOnce = t.repeatedFraction() > 0 && WithoutPauses(requested)
 	if t.Spread > 0 {
 		load.Assumed.InputRange = t.promptRange
 		load.Assumed.OutputRange = t.outputRange
@@ -329,6 +330,9 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 
 	if load.WindowS != nil { // without a window, only Repeats distinguishes a run of fixed duration from a job
 		load.Repeats = nil
+	}
+	if load.IsJob() && t.repeatedFraction() > 0 {
+		load.Assumed.JobRequests = int(summary.Accounting.InTrace)
 	}
 
 	if requested.Users != nil {

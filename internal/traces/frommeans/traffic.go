@@ -236,7 +236,7 @@ func (t *Traffic) Finding(arrivals *workload.Settings, reusedFraction float64) m
 		lengths += ", and arrivals follow the process " + process.Process
 		ending = " Give your peak rate."
 	}
-	if withoutPauses(arrivals) {
+	if WithoutPauses(arrivals) {
 		pause = ""
 	}
 

@@ -57,7 +57,7 @@ func (t *Traffic) CheckWarmUp(requested *workload.Settings, summary *metrics.Sum
 	if measuredS := summary.Latencies.E2E.Mean / 1000; measuredS < turnS {
 		turnS = measuredS
 	}
-	if !withoutPauses(requested) {
+	if !WithoutPauses(requested) {
 		turnS += t.PauseS
 	}
 	if t.tokenFractionInWindow(warmUpS, *load.WindowS, turnS) >= minTokenFraction {

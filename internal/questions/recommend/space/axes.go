@@ -251,7 +251,18 @@ func (s *Scope) routerGrid(b *config.Base) sweep.Grid {
 	if s.Traffic.sharesPrefixes {
 		modes = append(modes, "kv_router", "llm_d")
 	}
+	modes = slices.DeleteFunc(modes, func(mode string) bool { return s.mayHitByTiming(b, mode) })
 	return sweep.Grid{axisOf(tunable.Router, modes...)}
+}
+
+// mayHitByTiming reports whether a router ignores prefixes and sessions, and could win only because generated turns
+// have no pause. The instance that has just finished a turn then has the least load, and so gets the next one. A pause
+// of 0.1 s ends that. The router that the user already runs is exempt.
+func (s *Scope) mayHitByTiming(b *config.Base, mode string) bool {
+	isBlind := mode == "least_loaded" || mode == "round_robin" || slices.Contains(randomRouters, mode)
+	userFleet := s.Base.Fleet()
+	isUsersRouter := userFleet != nil && userFleet.Router != nil && mode == s.todaysRouter()
+	return s.Traffic.turnsAtOnce && b.Written().Engine.EnablePrefixCaching && isBlind && !isUsersRouter
 }
 
 // likeliestRouter returns the router of [Scope.routerGrid] that usually needs the fewest GPUs on this traffic.

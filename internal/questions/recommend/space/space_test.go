@@ -51,7 +51,7 @@ func (a ask) list(t *testing.T) *Space {
 			t.Fatal(err)
 		}
 	}
-	base, err := config.LoadBase(config.Sources{Trace: []string{a.trace}, Set: a.set, ServerCommand: a.command})
+	base, err := config.LoadBase(config.Sources{Trace: strings.Fields(a.trace), Set: a.set, ServerCommand: a.command})
 	check(err)
 	c := Constraints{Base: base, MaxGPUs: 8}
 	for _, argument := range a.vary {

@@ -1,6 +1,8 @@
 package space
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,5 +34,31 @@ func TestAnAxisThatIsNeitherGivenNorSearchedTakesItsFirstValue(t *testing.T) {
 			got = append(got, configured(t, Smallest(h), c.key))
 		}
 		expect.Same(t, c.name, strings.Join(got, " "), c.want)
+	}
+}
+
+func TestGeneratedTurnsWithoutAPauseGetOnlyRoutersThatFollowThem(t *testing.T) {
+	const (
+		clients = "arrival.concurrency=8 arrival.mode=concurrency "
+		turns   = "trace.cached=0.8 "
+	)
+	for _, c := range []struct {
+		name, set, vary string
+		wantLeastLoaded bool
+	}{
+		{name: "clients", set: clients + turns},
+		{name: "users", set: "arrival.users=8 " + turns, wantLeastLoaded: true},
+		{name: "one shared prefix", set: clients + "trace.shared_prefix=800", wantLeastLoaded: true},
+		{name: "no prefix cache", set: clients + turns + "engine.enable_prefix_caching=false", wantLeastLoaded: true},
+		{name: "a stated router", set: clients + turns + tunable.Router + "=least_loaded", wantLeastLoaded: true},
+		{name: "a varied router", set: clients + turns, vary: tunable.Router + "=least_loaded,random", wantLeastLoaded: true},
+	} {
+		set := strings.Fields(smallModel + "trace.input=1000 trace.output=10 " + c.set)
+
+		shapes := ask{set: set, vary: []string{cmp.Or(c.vary, "seed=1")}}.list(t).shapes
+
+		isLeastLoaded := func(shape *Shape) bool { return configured(t, Smallest(shape), tunable.Router) == `"least_loaded"` }
+		expect.Equal(t, c.name+": has shapes", len(shapes) > 0, true)
+		expect.Equal(t, c.name, slices.ContainsFunc(shapes, isLeastLoaded), c.wantLeastLoaded)
 	}
 }
