@@ -58,42 +58,47 @@ func engineRole(pools []*pool, engineKey string) metrics.Pool {
 // resolveEngine checks the engine and latency sections, and fills in the defaults that depend on the backend and the
 // hardware. The parameter stored is the engine of an earlier run, or nil. If that run is repeated, its values are kept
 // even where this version would derive others.
-func (c *Config) resolveEngine(derived *derivedEngine, stored *engine.Settings, repeated bool) (err error) {
-	engineCfg := &c.Engine
-	if stored != nil && stored.Backend == engineCfg.Backend && !c.isSet("engine.rules") {
+func (p *pool) resolveEngine(derived *derivedEngine, stored *engine.Settings, repeated bool) (err error) {
+	engineCfg := &p.Engine
+	if stored != nil && stored.Backend == engineCfg.Backend && !p.isSet("engine.rules") {
 		engineCfg.Rules = stored.Rules
 	}
 
 	// Zero draft tokens turn speculative decoding off, so that a sweep over their number can include its baseline.
 	if engineCfg.Speculative != nil && engineCfg.Speculative.NumTokens == 0 &&
-		c.isSet("engine.speculative.num_speculative_tokens") {
+		p.isSet("engine.speculative.num_speculative_tokens") {
 		engineCfg.Speculative = nil
 	}
 	if engineCfg.Speculative != nil && engineCfg.Speculative.Seed == nil {
 		engineCfg.Speculative = clone(engineCfg.Speculative)
-		engineCfg.Speculative.Seed = new(c.Seed)
+		engineCfg.Speculative.Seed = new(p.Seed)
 	}
 
-	c.chooseLatencyModel()
-	adopted := c.adoptLegacyCorrection()
+	p.chooseLatencyModel()
+	adopted := p.adoptLegacyCorrection()
 	isSet := func(key string) bool {
+		if key == deploy.CachingKey && p.isSGLangDecode() {
+			return p.statesDecodeCaching() || p.storedRun.keepsEarlierDecodeCaching(repeated)
+		}
+
 		// l1_blocks is set to 0 by a run.json, or when the size is given in another unit.
-		isCleared := key == "cluster.cache.l1_blocks" && c.Cluster.Cache.L1Blocks == 0
-		return (c.isSet(key) && !isCleared) || slices.Contains(adopted, key)
+		isCleared := key == "cluster.cache.l1_blocks" && p.Cluster.Cache.L1Blocks == 0
+		return (p.isSet(key) && !isCleared) || slices.Contains(adopted, key)
 	}
-	derived.Deployment, derived.notes, err = c.serverSync().facts(derived.role).
-		Resolve(c.loader, *engineCfg, c.Latency, derived.role, isSet)
+	derived.Deployment, derived.notes, err = p.serverSync().facts(derived.role).
+		Resolve(p.loader, *engineCfg, p.Latency, derived.role, isSet)
 
 	if stored != nil && repeated {
 		stored.Speculative = engineCfg.Speculative
-		if stored.NumGPUBlocks != derived.Engine.NumGPUBlocks {
+		if stored.NumGPUBlocks != derived.Engine.NumGPUBlocks ||
+			stored.EnablePrefixCaching != derived.Engine.EnablePrefixCaching {
 			derived.notes.Lines = nil
 		}
 		derived.Deployment, err = derived.Repeat(*stored)
 	}
 
 	*engineCfg = derived.Stated()
-	return c.addFootprintToErrors(err)
+	return p.addFootprintToErrors(err)
 }
 
 // chooseLatencyModel selects the hardware latency model if the configuration names

@@ -69,11 +69,16 @@ func (c *Config) resolveTopology(problems *setting.Problems) {
 
 const transferModeKey = "cluster.transfer.mode"
 
-// deriveTransferMode sets the default transfer mode for vLLM decode pools. vLLM's NIXL connector pulls only the blocks
-// that the decode rank lacks (get_num_new_matched_tokens). SGLang's decode servers keep no prefix cache by default.
+// deriveTransferMode sets the default transfer mode. vLLM's NIXL connector pulls only the blocks that the decode rank
+// lacks (get_num_new_matched_tokens), and so does a decode server of SGLang with a radix cache (decode_prefix_len).
 func (c *Config) deriveTransferMode() {
-	pulls := func(p *pool) bool { return p.role == metrics.DecodePool && p.deployment().UnderVLLM() }
-	if !c.isSet(transferModeKey) && slices.ContainsFunc(c.pools(), pulls) {
+	skipsCached := func(p *pool) bool {
+		if p.isSGLangDecode() {
+			return p.Engine.EnablePrefixCaching
+		}
+		return p.role == metrics.DecodePool && p.deployment().UnderVLLM()
+	}
+	if !c.isSet(transferModeKey) && slices.ContainsFunc(c.pools(), skipsCached) {
 		c.Cluster.Transfer.Mode = "missing"
 	}
 }

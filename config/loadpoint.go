@@ -185,7 +185,7 @@ func (p *LoadPoint) simulate(
 	plan.Arrival.Origin = workload.OriginRecorded
 
 	for i, pool := range p.config.pools() {
-		if !pool.overridesEngine() {
+		if !pool.statesEngine() {
 			plan.Pools[i].Model = m
 			adjust(&plan.Pools[i].Latency)
 		}

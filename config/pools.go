@@ -121,9 +121,17 @@ func inheritSection[T any](c *Config, key, commonPath string, override, common *
 	}
 }
 
-// overridesEngine reports whether the pool or its bucket has its own engine or latency section.
+// overridesEngine reports whether the pool or its bucket has its own engine or latency section, or will derive one.
 func (p *pool) overridesEngine() bool {
-	return slices.ContainsFunc(p.layers, func(l overrideLayer) bool { return l.Engine != nil || l.Latency != nil })
+	hasSection := func(l overrideLayer) bool { return l.Engine != nil || l.Latency != nil }
+	return slices.ContainsFunc(p.layers, hasSection) || p.isSGLangDecode()
+}
+
+// statesEngine reports whether an input sets a key in the engine or latency section of the pool or its bucket.
+func (p *pool) statesEngine() bool {
+	return slices.ContainsFunc(p.layers, func(l overrideLayer) bool {
+		return p.keyTracker.Mentions(l.key+".engine") || p.keyTracker.Mentions(l.key+".latency")
+	})
 }
 
 // engineKey identifies the engine that the pool runs: the key of its innermost layer, or "" for the
@@ -149,18 +157,24 @@ func (c *Config) resolveEngines() error {
 	var errs []error
 	pools, repeated := c.pools(), !changesEngine(c.keyTracker) && c.descriptions.report == nil
 	c.derivedEngines = map[string]*derivedEngine{}
-	resolve := func(cfg *Config, key string) error {
-		c.derivedEngines[key] = &derivedEngine{role: engineRole(pools, key)}
-		err := cfg.resolveEngine(c.derivedEngines[key], c.storedRun.storedEngine(key), repeated)
-		if err == nil {
-			cfg.convertLegacyBlocks(c.derivedEngines[key], c.storedRun.ungroupedEngine(key), repeated)
+	resolve := func(p *pool) error {
+		key := p.engineKey()
+		derived := &derivedEngine{role: engineRole(pools, key)}
+		c.derivedEngines[key] = derived
+		if err := p.resolveEngine(derived, c.storedRun.storedEngine(key), repeated); err != nil {
+			return err
 		}
-		return err
+
+		p.convertLegacyBlocks(derived, c.storedRun.ungroupedEngine(key), repeated)
+		if p.isSGLangDecode() && c.storedRun.keepsEarlierDecodeCaching(repeated) {
+			p.applyEarlierStateRule(derived)
+		}
+		return nil
 	}
 
 	for _, p := range pools {
 		if p.overridesEngine() {
-			errs = append(errs, p.renameErrorKeys(resolve(p.Config, p.engineKey())))
+			errs = append(errs, p.renameErrorKeys(resolve(p)))
 			innermost := p.layers[len(p.layers)-1]
 			innermost.Engine, innermost.Latency = new(p.Engine), new(p.Latency)
 		}
@@ -168,7 +182,7 @@ func (c *Config) resolveEngines() error {
 
 	// errs has one entry, perhaps nil, for each pool that overrides the engine.
 	usesCommonEngine := len(pools) == 0 || len(errs) < len(pools)
-	if err := resolve(c, ""); usesCommonEngine {
+	if err := resolve(&pool{Config: c}); usesCommonEngine {
 		errs = append(errs, err)
 	}
 	return joinDistinct(errs)

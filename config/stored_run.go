@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
@@ -37,6 +38,8 @@ type storedRun struct {
 	// lacksDerivedList means that the file does not say which settings were derived, so all count as the user's.
 	lacksDerivedList bool
 	hasStaleDerived  bool // the run kept an older run's derived values although its engine had changed
+
+	lacksDecodeCaching bool // see [rundir.Info].DecodeCaching
 }
 
 // adviceOfFindings returns the advice of a stored run's findings by their texts. Up to version 0.10.0, run.json stored
@@ -65,13 +68,14 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 	}
 
 	stored := &storedRun{
-		file:             sources.File,
-		traces:           info.Traces,
-		inputs:           info.Inputs,
-		policy:           info.Policy,
-		lacksDerivedList: info.Derived == nil,
-		hasStaleDerived:  info.KeptDerived,
-		engines:          map[string]engine.Settings{},
+		file:               sources.File,
+		traces:             info.Traces,
+		inputs:             info.Inputs,
+		policy:             info.Policy,
+		lacksDerivedList:   info.Derived == nil,
+		hasStaleDerived:    info.KeptDerived,
+		lacksDecodeCaching: !info.DecodeCaching,
+		engines:            map[string]engine.Settings{},
 	}
 
 	switch {
@@ -249,7 +253,8 @@ func (c *Config) Rederived() (lines []string) {
 			oldValue, _ := keys.Lookup(stored, key)
 			newValue, _ := keys.Lookup(&p.Engine, key)
 			key = "engine." + key
-			if slices.Contains(derivableKeys, key) && !p.isSet(key) {
+			isDecodeDefault := key == deploy.CachingKey && p.isSGLangDecode() && !p.statesDecodeCaching()
+			if isDecodeDefault || (slices.Contains(derivableKeys, key) && !p.isSet(key)) {
 				changes = append(changes, fmt.Sprintf("%s %s (was %s)",
 					key, formatValue(newValue), formatValue(oldValue)))
 			}

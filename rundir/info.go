@@ -42,6 +42,8 @@ type Info struct {
 	KeptDerived bool `json:"kept_derived,omitempty"`
 	// CacheGroups says that num_gpu_blocks also counts the blocks of a model's sliding-window and Mamba layers.
 	CacheGroups bool `json:"cache_groups,omitempty"`
+	// DecodeCaching says that Config states whether the decode pools of SGLang had a prefix cache.
+	DecodeCaching bool `json:"decode_caching,omitempty"`
 	// ServerCommand is set if settings came from a server's command line, a server's report or a correction.
 	ServerCommand *ServerCommand `json:"server_command,omitempty"`
 	// Policy is set if the run was given a policy program.

@@ -54,9 +54,7 @@ func (p *Pool) cacheSettings(plan *Plan) cluster.CacheSettings {
 		cache.Store = nil
 	}
 
-	// A decode server of SGLang turns its radix cache off.
-	lacksPrefixes := p.underSGLang() || !p.Engine.EnablePrefixCaching
-	if p.Role == metrics.DecodePool && lacksPrefixes {
+	if p.Role == metrics.DecodePool && (p.underSGLang() || !p.Engine.EnablePrefixCaching) {
 		cache.L1Blocks = 0
 		cache.L1GiB = 0
 		cache.L1Ratio = 0

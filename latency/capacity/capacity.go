@@ -46,6 +46,8 @@ type Settings struct {
 	Workspace float64
 	// Connector is set if the KV cache is registered for transfers to another pool.
 	Connector bool
+	// OnlyPrefills and OnlyDecodes give the role of such a server, on which SGLang's default Utilization depends.
+	OnlyPrefills, OnlyDecodes bool
 	// MarginBytes raises the minimum margin of the rule Measured, which is 1 GiB.
 	MarginBytes float64
 	// WholeEncoder is set if every GPU holds the whole image encoder (--mm-encoder-tp-mode data).

@@ -164,7 +164,17 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, explicit capac
 	// SGLang has no fixed default, and derives its memory fraction from the other limits.
 	if choice.Utilization == 0 {
 		graphSeqs := defaults.maxDecodeGraph(tier, deployment.Layout, explicit.MaxSeqs)
-		choice.Utilization = math.Round(1000*staticFraction(&gpu, deployment, graphSeqs, choice.MaxTokens)*
+		passTokens := choice.MaxTokens
+		switch {
+		case explicit.OnlyPrefills: // it captures no decode graphs
+			graphSeqs = 0
+		case explicit.OnlyDecodes && (explicit.MaxSeqs > 0 || choice.Speculative):
+			passTokens = choice.MaxSeqs * deployment.Layout.DP * (1 + d.Draft.Tokens)
+		case explicit.OnlyDecodes:
+			passTokens = graphSeqs
+		}
+
+		choice.Utilization = math.Round(1000*staticFraction(&gpu, deployment, graphSeqs, passTokens)*
 			visionMemoryFactor(deployment.Model)) / 1000
 		if deployment.Layout.DP > 1 {
 			choice.RankGraphs = graphSeqs
@@ -198,9 +208,9 @@ func (sd *serverDefaults) maxDecodeGraph(tier gpuTier, l work.Layout, seqs int) 
 // staticFraction is SGLang's default mem_fraction_static: the fraction of the memory that remains after a reserve for
 // activations, collectives and decode graphs (handle_mem_fraction_static). The result is at least 0.1. SGLang's formula
 // has no floor, and is negative with 32 ranks of 80 GiB.
-func staticFraction(gpu *hardware.GPU, d *work.Deployment, graphSeqs, chunkTokens int) float64 {
+func staticFraction(gpu *hardware.GPU, d *work.Deployment, graphSeqs, passTokens int) float64 {
 	l := d.Layout
-	reserveMiB := 512 + max(chunkTokens, 2048)*3/2 + 128*l.GPUs() + 2*graphSeqs
+	reserveMiB := 512 + max(passTokens, 2048)*3/2 + 128*l.GPUs() + 2*graphSeqs
 	if l.DP > 1 {
 		reserveMiB += 3 * graphSeqs * l.DP
 		if graphSeqs > 300 {
@@ -210,7 +220,7 @@ func staticFraction(gpu *hardware.GPU, d *work.Deployment, graphSeqs, chunkToken
 	if gpu.Memory > 60<<30 {
 		reserveMiB = max(reserveMiB, 10<<10)
 	}
-	if d.Exchange != work.Gather && d.Exchange != work.OneSided { // DeepEP's buffers
+	if d.Exchange != work.Gather && d.Exchange != work.OneSided && graphSeqs > 0 { // DeepEP's buffers in the graphs
 		reserveMiB += 2 << 10
 	}
 	return max(0.1, math.Round(1000*(1-float64(reserveMiB)*(1<<20)/gpu.Memory))/1000)

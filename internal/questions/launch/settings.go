@@ -5,11 +5,13 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -39,6 +41,9 @@ func AdaptToEngineFlags(plan *run.Plan, p *run.Pool, userRole string, settings m
 	}
 	if p.Role == metrics.DecodePool {
 		dropPrefillTiers(p, userRole, settings)
+	}
+	if deploy.IsSGLangDecode(&p.Engine, p.Role) {
+		stateDecodeCaching(p, settings)
 	}
 }
 
@@ -100,6 +105,19 @@ func (w *scriptWriter) pinStartupSettings(pool *run.Pool, settings map[string]js
 	}
 }
 
+// stateDecodeCaching makes the settings of an SGLang decode pool turn on prefix caching exactly if the pool has it.
+func stateDecodeCaching(p *run.Pool, settings map[string]json.RawMessage) {
+	const policyKey = "engine.sglang.schedule_policy"
+	switch {
+	case p.Engine.EnablePrefixCaching:
+		settings[deploy.CachingKey] = json.RawMessage("true")
+	case string(settings[deploy.CachingKey]) != "false": // the server's default needs no flag
+		delete(settings, deploy.CachingKey)
+	case settings[policyKey] != nil: // a policy that needs the cache has no effect beside --disable-radix-cache
+		settings[policyKey] = json.RawMessage(strconv.Quote(p.Engine.SGLang.SchedulePolicy))
+	}
+}
+
 // dropPrefillTiers removes the prefill pool's cache tiers from the settings of a decode pool. A deleted key keeps the
 // value in the user's command, whereas a null key removes the command's flags for it.
 func dropPrefillTiers(p *run.Pool, userRole string, settings map[string]json.RawMessage) {
@@ -112,7 +130,7 @@ func dropPrefillTiers(p *run.Pool, userRole string, settings map[string]json.Raw
 	case userRole == servercmd.Decode:
 		drop(cacheSection)
 	case p.Engine.Backend == "sglang":
-		// SGLang's decode server has no radix cache, which HiCache needs (handle_cache_compatibility).
+		// By default, SGLang's decode server lacks the radix cache, which HiCache needs (handle_cache_compatibility).
 		drop(cacheSection)
 		for _, key := range []string{tunable.HostRatio, tunable.HostGiB, tunable.Store} {
 			settings[key] = json.RawMessage("null")

@@ -81,14 +81,9 @@ type Use struct {
 
 func (u Use) onlyPrefills() bool { return u.HandOff && !u.Decode }
 
-// For returns a copy of the deployment with the given [Use]. A decode server of SGLang turns its radix cache off, and
-// so needs only one recurrent state for each request (handle_pd_disaggregation).
+// For returns a copy of the deployment with the given [Use].
 func (d Deployment) For(use Use) Deployment {
 	d.use = use
-	hasStatePool := d.Engine.Layout != nil && d.Engine.Layout.States > 0
-	if use.Decode && hasStatePool && d.Engine.SGLang.SchedulePolicy == "fcfs" {
-		d.Engine.EnablePrefixCaching = false
-	}
 	return d
 }
 

@@ -62,6 +62,7 @@ func (f Facts) Resolve(
 	}
 	r.hasExplicitMaxSeqs = isUserSet("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
 	r.applyVersionDefaults()
+	r.applyDecodeDefaults()
 
 	var problems setting.Problems
 	problems.Add(r.deriveCache())
@@ -281,6 +282,8 @@ func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.S
 	l.TextOnly = l.TextOnly || r.poolRole == metrics.DecodePool // a decode pool encodes no images
 	explicit.Workspace = r.aiterWorkspaceFraction()
 	explicit.Connector = r.poolRole != metrics.Aggregated
+	explicit.OnlyPrefills = r.poolRole == metrics.PrefillPool
+	explicit.OnlyDecodes = r.poolRole == metrics.DecodePool
 	server.Version = r.Facts.Version
 
 	chosen, err := r.loader.Choose(l, server, explicit)

@@ -157,7 +157,7 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 		delete(want, tunable.Weights) // the checkpoint names its own method
 	}
 
-	obsolete := c.obsoleteFlagChanges(want, engines)
+	impliedChanges := append(c.obsoleteFlagChanges(want, engines), c.decodeCacheChanges(want)...)
 	wantedFlags, flagless := c.flagsFor(want, engines)
 	for _, key := range slices.Sorted(maps.Keys(flagless)) {
 		if key != "engine.rules" &&
@@ -180,7 +180,7 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 		}
 
 		currentFlags, _ := c.flagsFor(current, replicas)
-		changes := append(c.diffFlags(currentFlags, wantedFlags), obsolete...)
+		changes := append(c.diffFlags(currentFlags, wantedFlags), impliedChanges...)
 		changes, connectorErr := c.preserveConnectors(changes)
 		if len(changes) == 0 {
 			changes = c.fixLayoutFlags(originalRules)
@@ -189,7 +189,7 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 			return rev, connectorErr
 		}
 
-		obsolete = nil
+		impliedChanges = nil
 		for _, change := range changes {
 			rev.Changes = append(
 				slices.DeleteFunc(rev.Changes, func(earlier Change) bool { return earlier.Name == change.Name }),

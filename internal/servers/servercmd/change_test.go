@@ -34,6 +34,10 @@ func TestChangesKeepTheUsersOtherWords(t *testing.T) {
 		{"vllm", moe, `-tp 8 -sc '{"method":"mtp","draft_tensor_parallel_size":8}'`, tp + "4", 1, `-tp 4 -sc {"method":"mtp","draft_tensor_parallel_size":4}`},
 		{"sglang", moe, "--tp 8 --attn-dp-size 8 --ep 8 --enable-dp-lm-head --enable-eplb --enable-two-batch-overlap --moe-dense-tp-size 1", tp + "8" + dp + "1" + ep + "1", 1, "--tp 8 --moe-dense-tp-size 1"},
 		{"sglang", moe, "--tp 8 --moe-dense-tp-size 8 --attn-cp-size 8 --enable-prefill-cp", tp + "4", 1, "--tp 4"},
+		{
+			engine: "sglang", model: dense, flags: "--disaggregation-mode decode", engines: 1,
+			set: "engine.enable_prefix_caching=true", want: "--" + decodeCacheFlag + " --disaggregation-mode decode",
+		},
 		{"sglang", dense, "--chunked-prefill-size 32768", "engine.sglang.chunked_prefill_size=512", 1, "--max-prefill-tokens=32768 --chunked-prefill-size 512"},
 	} {
 		command, err := parseOne(c.engine+" serve "+c.model+" "+c.flags, readFile)

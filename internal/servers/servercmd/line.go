@@ -226,6 +226,8 @@ func (l *Line) copyArguments(command *Command, server Server) {
 	l.addDefaultEventsAddress()
 	if command.syntax == vllm {
 		l.setConnector(command, server)
+	} else {
+		l.setDecodeCache(server)
 	}
 }
 

@@ -47,10 +47,7 @@ func (l *Line) setVariable(name, value string) {
 // Refusal says why the engine would reject the command, or returns "". It checks the flags that have no configuration
 // key. Source: SGLang's handle_pd_disaggregation and handle_cache_compatibility.
 func (c *Command) Refusal() string {
-	const decodeCacheFlag = "disaggregation-decode-enable-radix-cache"
-	if c.Role() == Decode &&
-		c.flagValues["enable-hierarchical-cache"] == "true" &&
-		c.Argument(decodeCacheFlag).Name == "" {
+	if c.Role() == Decode && c.flagValues["enable-hierarchical-cache"] == "true" && !c.EnablesDecodeCache() {
 		return "SGLang refuses --enable-hierarchical-cache on a decode server without --" + decodeCacheFlag
 	}
 

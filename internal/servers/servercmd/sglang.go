@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
 // sglang follows ServerArgs of SGLang 0.5.23 and 1.0.1.
@@ -27,6 +29,7 @@ var sglang = &engineSyntax{
 	replicasFlag:    "dp-size",
 	combinedKeys: map[string]string{
 		dpEncoderFlag:                   encoderModeKey,
+		decodeCacheFlag:                 deploy.CachingKey,
 		"tp-size":                       "engine.tensor_parallel_size",
 		"dp-size":                       "engine.dp_size",
 		"hicache-size":                  cacheSection,
@@ -99,6 +102,7 @@ var sglang = &engineSyntax{
 		{names: "mem-fraction-static", kind: kindNumber, configKey: "engine.gpu_memory_utilization"},
 		{names: "max-total-tokens", kind: kindSize, configKey: "engine.sglang.max_total_tokens"},
 		{names: "disable-radix-cache", kind: kindToggle, configKey: "engine.enable_prefix_caching", inverted: true},
+		{names: decodeCacheFlag, kind: kindToggle, neutralValues: "false"},
 		{
 			names:     "radix-eviction-policy",
 			configKey: "engine.sglang.radix_eviction_policy",
@@ -237,6 +241,7 @@ func combineSGLang(t *translator) error {
 	translateOffloadSGLang(t, float64(gpus*stages))
 	translateDraftsSGLang(t)
 	translateVariablesSGLang(t)
+	translateDecodeCache(t)
 	adjustSchedulerSGLang(t, ranks, stages)
 
 	// Only the strategy that auto picks is modelled, so naming that one changes nothing.
@@ -293,10 +298,6 @@ func translateAllToAllSGLang(t *translator, gpus, ranks int) {
 	}
 }
 
-// cachePolicies are the schedule policies that need the radix cache. Without it, SGLang runs fcfs instead
-// (SchedulePlanner).
-var cachePolicies = []string{"lpm", "dfs-weight", "hrrn", "shortest-prefill-first"}
-
 func adjustSchedulerSGLang(t *translator, ranks, stages int) {
 	if maxRunning := int(t.peekNumber("max-running-requests", 0)); maxRunning > 0 {
 		t.setKey("max-running-requests", "engine.max_num_seqs", max(1, maxRunning/ranks))
@@ -308,7 +309,7 @@ func adjustSchedulerSGLang(t *translator, ranks, stages int) {
 		t.setKey("max-prefill-tokens", "engine.sglang.max_prefill_tokens", chunk)
 	}
 
-	if t.remaining["disable-radix-cache"] == "true" && slices.Contains(cachePolicies, t.remaining["schedule-policy"]) {
+	if t.remaining["disable-radix-cache"] == "true" && deploy.PolicyNeedsCache(t.remaining["schedule-policy"]) {
 		t.take("schedule-policy")
 	}
 	if stages > 1 {

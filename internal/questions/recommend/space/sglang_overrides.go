@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -17,7 +18,6 @@ import (
 // gives the layouts of the search the same overrides.
 
 const (
-	cachingKey      = "engine.enable_prefix_caching"
 	prefillGraphKey = "latency.max_prefill_cudagraph_size"
 
 	// These end the label of a layout that has the override.
@@ -96,7 +96,7 @@ func (s *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 
 	// A prefill pool runs few requests at once, and a decode pool has no prefix cache anyway.
 	if s.role != metrics.Aggregated ||
-		setsAnywhere(s.poolConfig, cachingKey) ||
+		setsAnywhere(s.poolConfig, deploy.CachingKey) ||
 		s.poolConfig.Written().Cluster.Cache.Host() {
 		return layouts
 	}
@@ -133,7 +133,7 @@ func (s *Scope) dropsPrefixCaching(shape *Shape) bool {
 	isOff := shape.Kind != PairedPools &&
 		!shape.pools[0].Engine.EnablePrefixCaching &&
 		radix.StateCap(&shape.pools[0].Engine) > 0
-	return isOff && !setsAnywhere(s.Fixed, cachingKey) && !s.UserAxes().Sets(s.Fixed, cachingKey)
+	return isOff && !setsAnywhere(s.Fixed, deploy.CachingKey) && !s.UserAxes().Sets(s.Fixed, deploy.CachingKey)
 }
 
 // DropsPrefixCaching reports whether the search has turned off the shape's prefix caching.
@@ -160,7 +160,7 @@ func (s *Shape) CachingFindings() (findings metrics.Findings) {
 		findings.Add("state_cap",
 			"This fleet runs without prefix caching, which saves GPUs because SGLang then holds one Mamba state for a request instead of up to five. "+
 				"A log with only token counts does not show shared prefixes: %s.",
-			advice.On(cachingKey, "if your prompts share more than this traffic shows, set %s=true", cachingKey))
+			advice.On(deploy.CachingKey, "if your prompts share more than this traffic shows, set %s=true", deploy.CachingKey))
 	}
 	return findings
 }

@@ -1,0 +1,135 @@
+package config_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+const (
+	sglangPair    = "engine.backend=sglang cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
+	decodeCaching = "cluster.decode.engine.enable_prefix_caching"
+)
+
+func TestAnSGLangDecodePoolCachesPrefixesOnlyOnRequest(t *testing.T) {
+	const (
+		server  = "sglang serve --model-path qwen3-8b --schedule-policy lpm --disaggregation-mode "
+		servers = server + "prefill &\n" + server + "decode "
+		flag    = "--disaggregation-decode-enable-radix-cache"
+		keys    = sglangPair + "engine.sglang.schedule_policy=lpm "
+	)
+	for _, c := range []struct {
+		name, command, set       string
+		wantCache                bool
+		wantPolicy, wantTransfer string
+	}{
+		{name: "the default", set: keys, wantPolicy: "fcfs", wantTransfer: "full"},
+		{name: "the common key", set: keys + "engine.enable_prefix_caching=true", wantPolicy: "fcfs", wantTransfer: "full"},
+		{name: "turned off", set: keys + decodeCaching + "=false", wantPolicy: "fcfs", wantTransfer: "full"},
+		{name: "turned on", set: keys + decodeCaching + "=true", wantCache: true, wantPolicy: "lpm", wantTransfer: "missing"},
+		{name: "AISimulate", set: keys + "engine.rules=aisimulate-0.13", wantCache: true, wantPolicy: "lpm", wantTransfer: "full"},
+		{name: "no flag", command: servers, wantPolicy: "fcfs", wantTransfer: "full"},
+		{name: "the flag", command: servers + flag, wantCache: true, wantPolicy: "lpm", wantTransfer: "missing"},
+		{
+			name: "both flags", command: servers + flag + " --disable-radix-cache",
+			wantCache: true, wantPolicy: "lpm", wantTransfer: "missing",
+		},
+		{
+			name: "the flag and the common key", command: servers + flag, set: "engine.enable_prefix_caching=true",
+			wantCache: true, wantPolicy: "lpm", wantTransfer: "missing",
+		},
+	} {
+		plan := load(t, config.Sources{ServerCommand: c.command, Set: strings.Fields(c.set), Traceless: true}).Plan()
+
+		prefill, decode := plan.Pools[0].Engine, plan.Pools[1].Engine
+		expect.Equal(t, c.name+": prefill cache", prefill.EnablePrefixCaching, true)
+		expect.Equal(t, c.name+": prefill policy", prefill.SGLang.SchedulePolicy, "lpm")
+		expect.Equal(t, c.name+": decode cache", decode.EnablePrefixCaching, c.wantCache)
+		expect.Equal(t, c.name+": decode policy", decode.SGLang.SchedulePolicy, c.wantPolicy)
+		expect.Equal(t, c.name+": transfer", plan.Transfer.Mode, c.wantTransfer)
+		expect.Equal(t, c.name+": unmodelled", plan.Findings.Has("unmodelled_flag"), false)
+	}
+}
+
+func TestAnSGLangDecodePoolRunsNoMoreTokensThanItsCacheHolds(t *testing.T) {
+	const cacheTokens = 20_000
+	sharingPrefix := calls(t, 12, 10, 4200, 400, 8)
+	peakTokens := func(set string) (peak int32) {
+		set += fmt.Sprint(" cluster.decode.engine.num_gpu_blocks=", cacheTokens)
+		requests := rowsOf(t, sharingPrefix, strings.Fields(sglangPair+set))
+		for _, starting := range requests {
+			var running int32
+			for _, r := range requests {
+				if r.FirstMs <= starting.FirstMs && starting.FirstMs < r.EndMs {
+					running += r.InputTokens
+				}
+			}
+			peak = max(peak, running)
+		}
+		return peak
+	}
+
+	expect.Equal(t, "by default", peakTokens(""), 4*4200)
+	expect.Equal(t, "with a shared prefix", peakTokens(decodeCaching+"=true") > cacheTokens, true)
+}
+
+// asEarlierVersion rewrites a run as version 0.11.0 stored it, with one engine for both pools.
+func asEarlierVersion(t *testing.T, dir string) {
+	text, err := os.ReadFile(filepath.Join(dir, rundir.InfoFile))
+	expect.NoError(t, err)
+	expect.Equal(t, "the stored value", gjson.GetBytes(text, "config."+decodeCaching).Raw, "false")
+
+	var info map[string]any
+	expect.NoError(t, json.Unmarshal(text, &info))
+	delete(info, "decode_caching")
+	cluster := info["config"].(map[string]any)["cluster"].(map[string]any)
+	cluster["decode"] = cluster["prefill"]
+	write(t, dir, rundir.InfoFile, asJSON(t, info))
+}
+
+func TestAnOlderRunKeepsTheDecodeCacheThatItHad(t *testing.T) {
+	for model, hadCache := range map[string]bool{"qwen3-8b": true, "qwen3.5-9b": false} {
+		older, repeated := filepath.Join(t.TempDir(), "older"), filepath.Join(t.TempDir(), "repeated")
+		set := strings.Fields(sglangPair + "latency.gpu=h100-sxm latency.model_name=" + model)
+		simulate(t, config.Sources{Trace: []string{rows(t, 3)}, Set: set, Out: older}, config.Options{})
+		hasCache := func(dir string, set ...string) bool {
+			return load(t, config.Sources{File: dir, Set: set}).Plan().Pools[1].Engine.EnablePrefixCaching
+		}
+		expect.Equal(t, model+": a new run", hasCache(older), false)
+
+		asEarlierVersion(t, older)
+		simulate(t, config.Sources{File: older, Out: repeated}, config.Options{})
+
+		expect.Equal(t, model+": the older run", hasCache(older), hadCache)
+		expect.Equal(t, model+": its repetition", hasCache(repeated), hadCache)
+		expect.Equal(t, model+": with another engine", hasCache(older, "engine.max_num_seqs=8"), false)
+		expect.Equal(t, model+": on request", hasCache(older, decodeCaching+"=true"), true)
+	}
+}
+
+// The reserves follow handle_mem_fraction_static, for eight attention ranks with decode graphs of 512 requests.
+func TestSGLangReservesMemoryOnlyForTheWorkOfItsRole(t *testing.T) {
+	const (
+		commonMiB  = 512 + 8*128
+		prefillMiB = commonMiB + 8192*1.5
+		decodeMiB  = commonMiB + 2048*1.5 + 512*2 + 512*8*4.5
+	)
+	set := sglangPair + "latency.gpu=h200-sxm latency.model_name=qwen3-30b-a3b engine.dp_size=8"
+
+	pools := load(t, config.Sources{Set: strings.Fields(set), Traceless: true}).Plan().Pools
+
+	for i, reserveMiB := range []float64{prefillMiB, decodeMiB} {
+		want := math.Round(1000*(1-reserveMiB*(1<<20)/pools[i].GPU.Memory)) / 1000
+		expect.Equal(t, pools[i].Name, pools[i].Engine.GPUMemoryUtilization, want)
+	}
+}
