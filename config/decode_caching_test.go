@@ -33,12 +33,12 @@ func TestAnSGLangDecodePoolCachesPrefixesOnlyOnRequest(t *testing.T) {
 		wantCache                bool
 		wantPolicy, wantTransfer string
 	}{
-		{name: "the default", set: keys, wantPolicy: "fcfs", wantTransfer: "full"},
-		{name: "the common key", set: keys + "engine.enable_prefix_caching=true", wantPolicy: "fcfs", wantTransfer: "full"},
-		{name: "turned off", set: keys + decodeCaching + "=false", wantPolicy: "fcfs", wantTransfer: "full"},
+		{name: "the default", set: keys, wantPolicy: "fcfs", wantTransfer: "full_prompt"},
+		{name: "the common key", set: keys + "engine.enable_prefix_caching=true", wantPolicy: "fcfs", wantTransfer: "full_prompt"},
+		{name: "turned off", set: keys + decodeCaching + "=false", wantPolicy: "fcfs", wantTransfer: "full_prompt"},
 		{name: "turned on", set: keys + decodeCaching + "=true", wantCache: true, wantPolicy: "lpm", wantTransfer: "missing"},
-		{name: "AISimulate", set: keys + "engine.rules=aisimulate-0.13", wantCache: true, wantPolicy: "lpm", wantTransfer: "full"},
-		{name: "no flag", command: servers, wantPolicy: "fcfs", wantTransfer: "full"},
+		{name: "AISimulate", set: keys + "engine.rules=aisimulate-0.13", wantCache: true, wantPolicy: "lpm", wantTransfer: "full_prompt"},
+		{name: "no flag", command: servers, wantPolicy: "fcfs", wantTransfer: "full_prompt"},
 		{name: "the flag", command: servers + flag, wantCache: true, wantPolicy: "lpm", wantTransfer: "missing"},
 		{
 			name: "both flags", command: servers + flag + " --disable-radix-cache",
@@ -103,12 +103,12 @@ func TestAnOlderRunKeepsTheDecodeCacheThatItHad(t *testing.T) {
 		set := strings.Fields(sglangPair + "latency.gpu=h100-sxm latency.model_name=" + model)
 		simulate(t, config.Sources{Trace: []string{rows(t, 3)}, Set: set, Out: older}, config.Options{})
 		hasCache := func(dir string, set ...string) bool {
-			return load(t, config.Sources{File: dir, Set: set}).Plan().Pools[1].Engine.EnablePrefixCaching
+			return load(t, config.Sources{File: filepath.Join(dir, rundir.InfoFile), Set: set}).Plan().Pools[1].Engine.EnablePrefixCaching
 		}
 		expect.Equal(t, model+": a new run", hasCache(older), false)
 
 		asEarlierVersion(t, older)
-		simulate(t, config.Sources{File: older, Out: repeated}, config.Options{})
+		simulate(t, config.Sources{File: filepath.Join(older, rundir.InfoFile), Out: repeated}, config.Options{})
 
 		expect.Equal(t, model+": the older run", hasCache(older), hadCache)
 		expect.Equal(t, model+": its repetition", hasCache(repeated), hadCache)

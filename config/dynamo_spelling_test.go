@@ -51,6 +51,7 @@ type dynamoGraph struct {
 
 	isBeta, omitsCommands                                  bool
 	flags, graphVariables, serviceVariables, mainVariables []string
+	workerVariables                                        []string
 }
 
 func envList(assignments ...string) (list []jsonObject) {
@@ -86,7 +87,7 @@ func (g dynamoGraph) manifest() string {
 	}
 
 	addComponent("frontend", g.frontends, container("frontend", g.flags...), g.serviceVariables, g.mainVariables)
-	addComponent("worker", 3, container("vllm", "--model", "Qwen/Qwen3-8B"), nil, nil)
+	addComponent("worker", 3, container("vllm", "--model", "Qwen/Qwen3-8B"), nil, g.workerVariables)
 	if g.hasPlanner {
 		addComponent("planner", 1, container("planner", "--config", `{"max_gpu_budget": 5}`), nil, nil)
 	}
@@ -112,6 +113,9 @@ func (g *dynamoGraph) addInAnySpelling(t *rapid.T, option routerOption) {
 	*levels[level] = append(*levels[level], strings.Fields(spelling)...)
 	if lower := rapid.IntRange(-1, level-1).Draw(t, "contrary level"); lower >= 0 {
 		*levels[lower] = append(*levels[lower], option.contraryVariable)
+
+		// The graph's variables reach the workers too, which would override the frontend.
+		g.workerVariables = append(g.workerVariables, option.variables[0])
 	}
 }
 
