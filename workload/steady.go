@@ -194,7 +194,7 @@ func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary
 		load.TaskS = new(roundedSeconds(ms))
 	}
 
-	if timelines.maxPauseMs == 0 && timelines.totalCalls > 0 {
+	if timelines.maxPauseMs == 0 && timelines.totalCalls > 0 && m.settings.Think != PaceNone {
 		summary.Findings.Add("no_pauses",
 			"The trace has no think times, so each user sends the next request as soon as one ends, %s.",
 			advice.On("", "as with --concurrency: to simulate people, use a trace with think times"))

@@ -32,7 +32,7 @@ func TestTheScriptGivesADecodeServerThePrefixCacheThatWasSimulated(t *testing.T)
 		point, script := launched(t, question, 1, 1)
 
 		expect.Equal(t, c.name+": simulated", point.Plan.Pools[1].Engine.EnablePrefixCaching, c.wantFlags > 0)
-		expect.Equal(t, c.name+": flags", strings.Count(string(script.Text), flag), c.wantFlags)
+		expect.Equal(t, c.name+": flags", strings.Count(script.Single, flag), c.wantFlags)
 		expect.Equal(t, c.name+": missing", script.Missing, nil)
 	}
 }

@@ -229,14 +229,16 @@ func TestReservedStatesThatLeaveNoCacheTakeHalfOfTheRoom(t *testing.T) {
 	}
 }
 
-func TestADecodeServerOfSGLangKeepsNoStatesForPrefixes(t *testing.T) {
-	for _, c := range []struct {
-		model  string
-		use    deploy.Use
-		caches bool
-	}{{"qwen3.5-27b", decode, false}, {"qwen3.5-27b", prefill, true}, {"gpt-oss-20b", decode, true}, {"qwen3-8b", decode, true}} {
-		expect.Same(t, c, with(t, "sglang h100 "+c.model+" 1", c.use).Engine.EnablePrefixCaching, c.caches)
+func TestADecodeServerOfSGLangKeepsNoPrefixes(t *testing.T) {
+	for _, model := range []string{"qwen3.5-27b", "gpt-oss-20b", "qwen3-8b"} {
+		for role, caches := range map[metrics.Pool]bool{metrics.PrefillPool: true, metrics.DecodePool: false} {
+			d := start(t, "sglang h100 "+model+" 1", func(s *server) { s.job = role })
+			expect.Equal(t, model+" in "+role.String(), d.Engine.EnablePrefixCaching, caches)
+		}
 	}
+}
+
+func TestTheRanksOfSGLangDivideItsStates(t *testing.T) {
 	d := start(t, "sglang h200 qwen3.5-122b-a10b 2", func(s *server) { s.DPSize, s.SGLang.MaxStates = 2, new(100) })
 	expect.Same(t, "states of a rank", d.Engine.Layout.States, 50)
 }

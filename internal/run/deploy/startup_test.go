@@ -120,7 +120,7 @@ func TestDefaultsFollowTheEngines(t *testing.T) {
 		{"sglang mi300x llama-3.1-70b 1", func(s *server) { s.set = []string{"engine.gpu_memory_utilization"} }, "share 0.765"},
 		{"sglang mi300x llama-3.1-70b 1", context(8192), "share 0.866"},
 		{"sglang h100 qwen3.5-27b 1", nil, "share 0.771"},
-		{"sglang h100 qwen3.5-27b 1", func(s *server) { s.job = metrics.DecodePool }, "share 0.834"},
+		{"sglang h100 qwen3.5-27b 1", func(s *server) { s.job = metrics.DecodePool }, "share 0.874"}, // the minimum reserve of 10 GiB
 		{"vllm h100 qwen3-32b 1", prefill, "share 0.920"},
 		{"vllm gb200 qwen3-32b 1", prefill, "share 0.985"},
 	} {

@@ -260,9 +260,12 @@ func (s *Scope) routerGrid(b *config.Base) sweep.Grid {
 // of 0.1 s ends that. The router that the user already runs is exempt.
 func (s *Scope) mayHitByTiming(b *config.Base, mode string) bool {
 	isBlind := mode == "least_loaded" || mode == "round_robin" || slices.Contains(randomRouters, mode)
+	if !isBlind || !s.Traffic.turnsAtOnce || !b.Written().Engine.EnablePrefixCaching {
+		return false
+	}
+
 	userFleet := s.Base.Fleet()
-	isUsersRouter := userFleet != nil && userFleet.Router != nil && mode == s.todaysRouter()
-	return s.Traffic.turnsAtOnce && b.Written().Engine.EnablePrefixCaching && isBlind && !isUsersRouter
+	return userFleet == nil || userFleet.Router == nil || mode != s.todaysRouter()
 }
 
 // likeliestRouter returns the router of [Scope.routerGrid] that usually needs the fewest GPUs on this traffic.
