@@ -243,6 +243,9 @@ func mirroredPair(b *config.Base, section string) *config.Base {
 		// pool only if the user has chosen it.
 		switch key, within := strings.CutPrefix(l.Path, section+"."); {
 		case within && section == DecodeSection && key == chunkKey && !b.Fixes(l.Path):
+		case within && section == DecodeSection && key == deploy.CachingKey && b.Written().Engine.Backend == "sglang":
+			// Only the pool's own key gives SGLang's decode servers a cache.
+			assignments = append(assignments, keys.Assign("the search", l.Path, string(l.Value)))
 		case within && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")):
 			assignments = append(assignments, keys.Assign("the search", key, string(l.Value)))
 		case within && key == "usd_per_gpu_hour":
