@@ -144,13 +144,10 @@ func formatTightest(windows []Window) string {
 	var results metrics.ObjectiveResults
 	for _, w := range windows {
 		if w.tightest != nil {
-			results = append(results, *w.tightest)
+			results = slo.Worst(results, metrics.ObjectiveResults{*w.tightest})
 		}
 	}
-	if results == nil {
-		return human.Missing
-	}
-	return slo.Values(*results.Tightest())
+	return slo.TightestValue(results)
 }
 
 // windowCells holds the table cells that must be equal for windows to share a row.

@@ -95,7 +95,9 @@ func (l *Logged) tableRows(s *Summary, verbose bool) [][2]string {
 	default:
 		opening = p.format(s.Measured.Attainment()) + ","
 	}
-	opening = human.Join("; ", l.objectives().String(), opening)
+	if results := l.objectives(); results != nil {
+		opening += " " + results.String() + ";"
+	}
 
 	rows := [][2]string{{"your log", opening + " median " + strings.Join(measured, " and ")}}
 	if verbose {

@@ -54,7 +54,7 @@ func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
 			n, f.settings.Repetitions).Remedy("Use -n %d or more.", n)
 	}
 	for _, g := range opts.Gates {
-		if err := g.CheckLive(f.settings.SLA != nil); err != nil {
+		if err := g.CheckLive(f.settings.SLA); err != nil {
 			return fmt.Errorf("--fail-on-regression: %w", err)
 		}
 	}

@@ -34,6 +34,11 @@ class Explanation(Result):
         return str(self.summary["text"])
 
     @property
+    def objectives(self) -> Table:
+        """The `Run.objectives` under the SLO that was explained."""
+        return list(self._diagnosis.get("objectives") or [])
+
+    @property
     def parts(self) -> Table:
         """The mean parts of each latency whose SLO was missed, or of all if there is no SLO, in ms."""
         latencies = [name for name in ("makespan", "ttft", "tpot", "e2e") if name in self._diagnosis]

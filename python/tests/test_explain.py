@@ -1,5 +1,7 @@
 """Tests of reprise.explain; python/check.sh runs them."""
 
+from pathlib import Path
+
 import pytest
 import reprise
 
@@ -17,3 +19,16 @@ def test_the_best_change_can_be_run(tmp_path):
     assert reprise.explain(run, slo="ttft<=1h").cause is None
     with pytest.raises(reprise.InputError):
         reprise.explain(tmp_path)
+
+
+def test_results_list_their_objectives(tmp_path: Path) -> None:
+    log = tmp_path / "log.csv"
+    log.write_text("timestamp_ms,input_tokens,output_tokens\n" + "".join(f"{1000 * i},8,25\n" for i in range(50)))
+    keys = {"latency": {"model": "fixed", "prefill_ms": 10, "decode_ms": 10}}
+
+    run = reprise.simulate(log, set=keys, slo="mean itl < 20ms")
+    sweep = reprise.sweep(run, vary={"instances": [1, 2]})
+
+    assert [(one["metric"], one["budget_used"]) for one in run.objectives] == [("itl", pytest.approx(0.5))]
+    assert reprise.explain(run).objectives == run.objectives
+    assert [one["cluster.num_instances"] for one in sweep.objectives] == [1, 2]

@@ -44,6 +44,7 @@ type tunablePool struct {
 	peakInstances int
 	heldBack      bool // the run has the cause held_back
 	missesAlone   bool // the run has the cause alone
+	limitsGaps    bool // the SLO limits single gaps
 	lengthsOnly   bool // the trace has no shared prefixes
 }
 
@@ -66,6 +67,7 @@ func (d *diagnoser) pools() (pools []*tunablePool) {
 		p.missFraction = d.ShareIn(p.Bucket, p.Role)
 		p.peakInstances = p.Instances
 		p.lengthsOnly = d.playedTrace != nil && run.LengthsOnly(d.playedTrace)
+		p.limitsGaps = d.Target.LimitsGaps()
 		p.heldBack = d.Has(misses.HeldBack)
 		p.missesAlone = d.Has(misses.Alone)
 		if s := d.run.Summary.Scaling; s != nil && p.isAutoscaled() && i < len(s.Pools) && !p.IndependentRanks() {
@@ -159,7 +161,12 @@ func (p *tunablePool) schedulerCandidates() (list []candidate) {
 	if sharedByRanks {
 		ranks = engine.DPSize
 	}
-	for _, budget := range tunable.TokenBudgets() {
+
+	budgets := tunable.TokenBudgets()
+	if p.limitsGaps {
+		budgets = append(budgets, tunable.ShortGapBudget)
+	}
+	for _, budget := range budgets {
 		if budget*ranks != p.TokenBudget() {
 			list = append(list, newCandidate(newSetting(p.scopedKey(key), budget*ranks)))
 		}

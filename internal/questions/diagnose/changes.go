@@ -9,32 +9,39 @@ import (
 	"sync"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
 // Change is a change to the run's settings, and what the run attains with it.
 type Change struct {
-	Flags      string   `json:"flags"`    // for reprise simulate RUN
-	Settings   []string `json:"settings"` // the same change as key=value pairs for --set
-	GPUs       float64  `json:"gpus"`
-	USDPerHour *float64 `json:"usd_per_hour"`
-	Attainment float64  `json:"attainment"`
-	Lowest     float64  `json:"lowest_attainment"` // attainment of the lowest class, if classes have their own targets
-	Meets      bool     `json:"meets"`
-	Price      string   `json:"price,omitempty"` // what it costs besides GPUs
+	Flags      string                   `json:"flags"`    // for reprise simulate RUN
+	Settings   []string                 `json:"settings"` // the same change as key=value pairs for --set
+	GPUs       float64                  `json:"gpus"`
+	USDPerHour *float64                 `json:"usd_per_hour"`
+	Attainment float64                  `json:"attainment"`
+	Lowest     float64                  `json:"lowest_attainment"` // attainment of the lowest class, if classes have their own targets
+	Meets      bool                     `json:"meets"`
+	Price      string                   `json:"price,omitempty"` // what it costs besides GPUs
+	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
 	Outcome
 
 	candidate  // as it was proposed, before any repair
 	point      *sweep.Point
 	hasOutcome bool
 	verdict    slo.Verdict
+	attain     float64 // what the target requires
 }
+
+// score ranks the changes of a diagnosis. Without objectives, it is the lowest attainment.
+func (c *Change) score() float64 { return slo.Score(c.Lowest, c.Objectives, c.attain) }
 
 // tryChanges tries each single change. If none meets the target, it tries pairs of the best.
 func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
@@ -75,18 +82,22 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 // the stored run. It adds a note if the two attainments differ by more than half a percentage point. If the trial has
 // no outcome, the stored attainment is the baseline.
 func (d *diagnoser) setBaseline(unchanged *Change) {
-	d.baselineAttainment = *cmp.Or(d.Lowest, new(0.0))
+	storedAttainment := optional.Or(d.Lowest, 0)
+	d.baselineAttainment = slo.Score(storedAttainment, d.Objectives, d.Attain)
 	if !unchanged.hasOutcome {
 		return
 	}
 
 	const noticeable = 0.005
-	if math.Abs(unchanged.Lowest-d.baselineAttainment) > noticeable {
+	if math.Abs(unchanged.Lowest-storedAttainment) > noticeable {
 		d.addNote("Simulated again, the run has an SLO attainment of %s, which is the baseline for the changes.",
 			human.Attainment(unchanged.Lowest))
 	}
+	if unchanged.Objectives.Missed() != d.Objectives.Missed() {
+		d.addNote("Simulated again, %v, which is the baseline for the changes.", unchanged.Objectives.Tightest())
+	}
 
-	d.baselineAttainment = unchanged.Lowest
+	d.baselineAttainment = unchanged.score()
 	d.baselineMeets = unchanged.Meets
 	d.GPUs = &unchanged.GPUs
 	d.USDPerHour = unchanged.USDPerHour
@@ -314,6 +325,8 @@ func (c *Change) recordTrial(t *study.Trial, target *study.Target) {
 	c.USDPerHour = t.USDPerHour
 	c.Attainment = *t.Attainment
 	c.Lowest = *cmp.Or(t.Lowest, t.Attainment)
+	c.Objectives = t.Objectives
+	c.attain = target.Attain
 	c.verdict = t.Verdict(target)
 	c.Meets = c.verdict == slo.Met
 }
@@ -331,7 +344,7 @@ func rankChanges(changes []*Change) []*Change {
 	}
 
 	slices.SortStableFunc(list, func(a, b *Change) int {
-		byAttainment := cmp.Or(cmp.Compare(b.Lowest, a.Lowest), cmp.Compare(b.Attainment, a.Attainment))
+		byAttainment := cmp.Or(cmp.Compare(b.score(), a.score()), cmp.Compare(b.Attainment, a.Attainment))
 		byCost := cmp.Or(cmp.Compare(a.GPUs, b.GPUs), lastIf(a.Price != "")-lastIf(b.Price != ""))
 		if a.Meets && b.Meets {
 			return cmp.Or(byCost, byAttainment)

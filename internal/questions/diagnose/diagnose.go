@@ -51,6 +51,8 @@ type Diagnosis struct {
 	GPUs       *float64     `json:"gpus"`
 	USDPerHour *float64     `json:"usd_per_hour"`
 
+	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
+
 	Changes []*Change `json:"changes"` // the best first
 	Pairs   []*Change `json:"pairs"`   // two changes at once; tried only if none meets the target by itself
 
@@ -67,7 +69,7 @@ type Diagnosis struct {
 	unchangedTrial     *Change
 	inputFlags         string  // the flags that an advised command needs besides the run, each after a space
 	attainFlag         string  // " --attain 95%", if reprise recommend needs it
-	baselineAttainment float64 // the lowest attainment of the unchanged run
+	baselineAttainment float64 // the [Change.score] of the unchanged run
 	baselineMeets      bool    // the unchanged run meets the target
 }
 
@@ -104,6 +106,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 		Notes:   []string{},
 		runDir:  dir,
 	}}
+	d.Objectives = storedRun.Summary.Objectives
 	d.Findings.Join(storedRun.Summary.Findings...)
 	d.setAdviceFlags()
 
@@ -143,8 +146,13 @@ func (d *diagnoser) setVerdict() {
 	facts := slo.FactsOf(&d.run.Summary)
 	facts.Lowest = *cmp.Or(d.Lowest, d.Attainment, new(math.NaN()))
 	verdict := facts.Judge(d.Attain)
-	if isPartial := d.run.Unjudged() > 0 || d.run.Info.Interrupted; !isPartial {
+	if isPartial := (d.run.Unjudged() > 0 && !d.Objectives.Missed()) || d.run.Info.Interrupted; !isPartial {
 		d.Meets = verdict.Meets()
+	}
+
+	if d.Objectives != nil && d.Measured > 0 {
+		d.Text = human.Join(" ", human.Sentence(verdict.Reason()), d.objectivesVerdict(facts.Lowest), d.Text)
+		return
 	}
 
 	// A run can miss its target although no request missed, as when the fleet cannot keep up with the load.
@@ -164,6 +172,24 @@ func (d *diagnoser) setVerdict() {
 		}
 	}
 	d.Text = human.Join(" ", human.Sentence(opening), d.Text)
+}
+
+// objectivesVerdict returns the opening sentence under an SLO with objectives.
+func (d *diagnoser) objectivesVerdict(lowestAttainment float64) string {
+	results := d.Objectives.String()
+	if !d.Target.OnlyObjectives() || lowestAttainment < 1 {
+		results += fmt.Sprintf("; SLO attainment is %s (%.6g %% required)", human.Attainment(lowestAttainment), 100*d.Attain)
+	}
+
+	switch {
+	case d.Meets == nil:
+		return "The run does not show whether the SLO is met: " + results + "."
+	case *d.Meets:
+		return "The SLO is met: " + results + "."
+	case d.Objectives.Missed(), lowestAttainment < d.Attain:
+		return "The SLO is missed: " + results + "."
+	}
+	return "In this run, " + results + "."
 }
 
 // preferSameGPUs starts d.Text with a change that meets the target without more GPUs, if there is one and the cause
@@ -268,6 +294,12 @@ func (d *diagnoser) describeTime(ctx context.Context) error {
 
 // addVerdictNotes notes what limits the diagnosis: missing times, a log's lack of settings, or an interrupted run.
 func (d *diagnoser) addVerdictNotes() {
+	for _, r := range d.Objectives {
+		if r.BudgetUsed == nil && r.LimitsGaps() && d.run.Summary.Latencies.ITL.N > 0 {
+			d.addNote("A result keeps only some percentiles of its gaps, and these do not decide the %s. Use p95, p99 or max, or repeat the run with this SLO.",
+				r.Name())
+		}
+	}
 	if n := d.run.Unjudged(); n > 0 {
 		d.addNote("The log lacks a time that the SLO limits for %s, so that part of the SLO is not judged there.",
 			human.Plural(n, "request"))
@@ -394,6 +426,6 @@ func (d *diagnoser) findRepeats(played *run.PlayedWorkload) error {
 func (d *Diagnosis) helpfulChanges(changes []*Change) []*Change {
 	const minGain = 0.001
 	return slices.DeleteFunc(slices.Clone(changes), func(c *Change) bool {
-		return (d.baselineMeets || !c.Meets) && c.Lowest < d.baselineAttainment+minGain
+		return (d.baselineMeets || !c.Meets) && c.score() < d.baselineAttainment+minGain
 	})
 }

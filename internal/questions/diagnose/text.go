@@ -46,7 +46,7 @@ func (d *Diagnosis) Tables() (tables []Table) {
 
 	const minGain = 0.01
 	useless := func(c *Change) bool {
-		return !c.Meets && (d.Pairs[0].Meets || c.Lowest < d.Changes[0].Lowest+minGain)
+		return !c.Meets && (d.Pairs[0].Meets || c.score() < d.Changes[0].score()+minGain)
 	}
 	if best := slices.DeleteFunc(slices.Clone(d.Pairs), useless); len(best) > 0 {
 		tables = append(tables, d.table("two changes", best[:min(len(best), maxShownChanges-1)]))
@@ -64,26 +64,40 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 	if d.Target.OwnTargets() != nil {
 		attainment = "lowest class"
 	}
-	table.Head = append(table.Head, attainment, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
+	showsAttainment := !d.Target.OnlyObjectives() || slices.ContainsFunc(changes, func(c *Change) bool { return c.Lowest < 1 })
+	if showsAttainment {
+		table.Head = append(table.Head, attainment)
+	}
+	if d.Objectives != nil {
+		table.Head = append(table.Head, "tightest objective", "meets")
+	} else {
+		table.Head = append(table.Head, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
+	}
 
 	for _, c := range changes {
 		cells := []string{human.Short(c.GPUs)}
 		if allHavePrices {
 			cells = append(cells, human.Fixed(*c.USDPerHour, 2))
 		}
+		if showsAttainment {
+			cells = append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)))
+		}
+		if d.Objectives != nil {
+			cells = append(cells, slo.TightestValue(c.Objectives))
+		}
+
 		meets := "no"
 		if c.Meets {
 			meets = "yes"
 		} else if c.verdict == slo.Unreached {
 			meets = "load not reached"
 		}
-		table.Rows = append(table.Rows,
-			Row{c, append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)), meets)})
+		table.Rows = append(table.Rows, Row{c, append(cells, meets)})
 	}
 
 	// Explain a row that says "no" although its attainment is high enough.
 	if slices.ContainsFunc(changes, func(c *Change) bool {
-		return !c.Meets && c.verdict != slo.Unreached && c.Lowest >= d.Attain
+		return !c.Meets && c.verdict != slo.Unreached && c.Lowest >= d.Attain && !c.Objectives.Missed()
 	}) {
 		table.Notes = append(table.Notes, "A change also misses if the fleet cannot keep up with the load.")
 	}
@@ -165,8 +179,12 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 // lines renders the table for a screen width. Flags that leave no room for a row's numbers go on a line above the row.
 func (t *Table) lines(width int) (lines []string) {
 	flagsWidth := width
-	for _, head := range t.Head[1:] {
-		flagsWidth -= max(len(head), len("1,000.00")) + 2
+	for i, head := range t.Head[1:] {
+		columnWidth := max(len(head), len("1,000.00"))
+		for _, r := range t.Rows {
+			columnWidth = max(columnWidth, len(r.Cells[i]))
+		}
+		flagsWidth -= columnWidth + 2
 	}
 
 	// A leading "<" aligns the last column to the left.

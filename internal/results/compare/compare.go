@@ -319,6 +319,20 @@ func (c *comparison) chooseFigures() {
 		}
 	}
 	c.Figures = append(c.Figures, others...)
+	c.markObjectives()
+}
+
+// markObjectives makes the figures that an objective limits appear by default.
+func (c *comparison) markObjectives() {
+	for _, r := range c.allRuns {
+		for _, o := range r.Targets().ObjectivesFor("") {
+			key, _ := FigureKey(o.Statistic + "_" + o.Metric) // rare statistics are no figures
+			if i := slices.IndexFunc(c.Figures, func(f Figure) bool { return f.Key == key }); i >= 0 {
+				c.Figures[i].InSLO = true
+				c.Figures[i].Common = true
+			}
+		}
+	}
 }
 
 // reuseMatters reports whether the cache hit ratio may explain a difference. With live runs it always may, because a
@@ -332,7 +346,9 @@ func (c *comparison) reuseMatters() bool {
 func (c *comparison) measureApplies(m *Measure) bool {
 	switch m.Key {
 	case goodputKey, attainmentKey:
-		return slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Good >= 0 })
+		return slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool {
+			return r.Good >= 0 && !r.Targets().OnlyObjectives()
+		})
 	case durationKey:
 		return c.isBatchJob()
 	case modelTimeKey:

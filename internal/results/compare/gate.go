@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Gate is a regression check. It fails if the figure is worse by more than Limit, or if the new side did less work that
@@ -54,13 +55,16 @@ func (o Options) RunsForGates() (n int) {
 }
 
 // CheckLive returns an error if a replay cannot measure the gate's figure.
-func (g Gate) CheckLive(hasSLO bool) error {
+func (g Gate) CheckLive(sla *metrics.SLA) error {
 	switch {
 	case g.Key == gpuHoursKey, g.Key == costKey:
 		return usererr.New("%s cannot be checked in a replay, because only simulations have a cost", g.Key).
 			Remedy("Remove that limit, or check another figure, such as output_throughput=5%%.")
-	case (g.Key == attainmentKey || g.Key == goodputKey) && !hasSLO:
+	case needsPlainLimits(g.Key) && sla == nil:
 		return usererr.Needs(g.Key, "an SLO").Remedy(example.AddSLO)
+	case needsPlainLimits(g.Key) && sla.OnlyObjectives():
+		return usererr.New("%s counts the requests within plain limits, but the SLO limits only statistics", g.Key).
+			Remedy("Check a latency instead, such as p95_ttft=10%%.")
 	}
 	return nil
 }

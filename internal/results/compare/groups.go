@@ -123,6 +123,8 @@ func (c *comparison) requestGroups() (groups []Group, err error) {
 const (
 	groupCalls = "requests"
 	groupLost  = "lost"
+	// groupWithinLimits shows which groups use up the budgets of objectives.
+	groupWithinLimits = "within_limits"
 )
 
 func (c *comparison) groupMeasures() []Measure {
@@ -136,6 +138,9 @@ func (c *comparison) groupMeasures() []Measure {
 		if isShownLatency || f.Key == attainmentKey {
 			list = append(list, f.Measure)
 		}
+	}
+	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Targets().HasObjectives() }) {
+		list = append(list, Measure{Key: groupWithinLimits, Label: "within all limits", Unit: "share"})
 	}
 	return list
 }
@@ -157,8 +162,11 @@ func (c *comparison) rowsEvaluator(r *comparedRun, m Measure) func(rows []int) f
 		return calls
 	case groupLost:
 		return func(rows []int) float64 { return count(r.lostByRow, rows) }
-	case attainmentKey:
+	case attainmentKey, groupWithinLimits:
 		good := r.meetsSLOByRow()
+		if m.Key == groupWithinLimits {
+			good = r.withinLimitsByRow(r.Targets().Limits)
+		}
 		if r.Good < 0 {
 			return func([]int) float64 { return math.NaN() }
 		}

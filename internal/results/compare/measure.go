@@ -18,6 +18,7 @@ type Measure struct {
 	Definition string `json:"definition"`
 	Summary    string `json:"summary_key"` // path in summary.json; "" if it has none
 	Common     bool   `json:"-"`           // printed without --all
+	InSLO      bool   `json:"-"`           // an objective of some run limits it
 
 	subject  string   // the label without its statistic; "" if it has none
 	latency  *Latency // nil for a rate or a fraction
@@ -155,6 +156,9 @@ var perUnitMeasures = []Measure{
 
 // Subject returns what the definition is about: the label without a statistic such as p90.
 func (m *Measure) Subject() string { return cmp.Or(m.subject, m.Label) }
+
+// needsPlainLimits reports whether a figure counts the requests within the plain limits of an SLO.
+func needsPlainLimits(key string) bool { return key == attainmentKey || key == goodputKey }
 
 func (m *Measure) isTokens() bool { return m.Key == inputTokensKey || m.Key == outputTokensKey }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -194,8 +195,8 @@ func TestGatesReadTheirFigureAndLimit(t *testing.T) {
 	gates := []Gate{{Key: "p90_ttft"}, {Key: "p90_tpot"}}
 	expect.Same(t, "runs", []int{Options{}.RunsForGates(), Options{Gates: gates[:1]}.RunsForGates(), Options{Gates: gates}.RunsForGates()}, []int{0, 4, 5})
 	for key, want := range map[string][2]string{costKey: {"only simulations", "only simulations"}, goodputKey: {"needs an SLO", "<nil>"}, attainmentKey: {"needs an SLO", "<nil>"}, "p90_ttft": {"<nil>", "<nil>"}} {
-		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(false)), want[0])
-		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(true)), want[1])
+		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(nil)), want[0])
+		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(&metrics.SLA{TTFTMs: new(1.0)})), want[1])
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // computeFigures computes every figure of one run. Values come from summary.json where available. Request
@@ -76,6 +77,9 @@ func (c *comparison) amountPerUnit(r *comparedRun, m *Measure) float64 {
 
 // summaryValue returns a figure from the summary, or NaN.
 func (r *comparedRun) summaryValue(m *Measure) float64 {
+	if needsPlainLimits(m.Key) && r.Targets().OnlyObjectives() {
+		return math.NaN()
+	}
 	if m.Key == attainmentKey && !r.Targets().BoundsTasks() { // older summaries lack the key
 		return r.Attainment()
 	}
@@ -170,18 +174,20 @@ func (r *comparedRun) scaleToProduced(tokens stats.SegmentTotals) stats.SegmentT
 	return tokens
 }
 
-// meetsSLOByRow marks the requests that were served in full and meet the SLO of their class.
-func (r *comparedRun) meetsSLOByRow() []bool {
+// meetsSLOByRow marks the requests that were served in full and meet the plain limits of their class.
+func (r *comparedRun) meetsSLOByRow() []bool { return r.withinLimitsByRow(r.Targets().For) }
+
+func (r *comparedRun) withinLimitsByRow(limitsOf func(class string) metrics.SLA) []bool {
 	ttft := r.latencies(TTFT, math.NaN())
 	tpot := r.Requests.Numbers(TPOT.Column)
 	e2e := r.Requests.Numbers(E2E.Column)
 	output, requested := r.Requests.Numbers("output_tokens"), r.Requests.Numbers("requested_output_tokens")
-	sla, classes := r.Targets(), r.Requests.Texts("class")
+	classes := r.Requests.Texts("class")
 	above := func(ms float64, bound *float64) bool { return bound != nil && ms > *bound }
 
 	good := make([]bool, r.Requests.Len)
 	for i := range good {
-		limits := sla.For(classes.At(i))
+		limits := limitsOf(classes.At(i))
 		isLate := above(ttft[i], limits.TTFTMs) ||
 			above(tpot[i], limits.ITLMs) ||
 			above(e2e[i], limits.E2EMs)

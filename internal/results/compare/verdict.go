@@ -126,8 +126,10 @@ func (r *comparedRun) whyMissing(f *Figure, lostAsInfinite bool) string {
 		return "no request completed in " + r.Name
 	case r.Calls == r.Lost:
 		return "no request completed in the window of " + r.Name
-	case r.Good < 0 && (f.Key == attainmentKey || f.Key == goodputKey):
+	case r.Good < 0 && needsPlainLimits(f.Key):
 		return r.Name + " has no SLO"
+	case r.Targets().OnlyObjectives() && needsPlainLimits(f.Key):
+		return "the SLO of " + r.Name + " limits only statistics"
 	case f.latency == Makespan && r.OutlastedByTasks():
 		return "the long tasks outlast " + r.Name + "; a makespan in --slo runs them to their end"
 	case f.latency == Makespan && r.tasks != nil:

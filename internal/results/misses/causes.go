@@ -417,5 +417,9 @@ func (t *causeTester) wasInterrupted(d *callDelay) bool {
 	if t.Live() {
 		othersMs = d.rank.prefills.sumThrough(d.endMs).passMs - d.rank.prefills.sumThrough(d.firstTokenMs).passMs
 	}
+	if t.examinesGaps() { // a single prefill can make a gap too long
+		decodeMs := (d.endMs - d.firstTokenMs - othersMs) / d.numTokenGaps()
+		return decodeMs <= d.limitMs(boundTPOT) && decodeMs+othersMs > d.limitMs(boundTPOT)
+	}
 	return d.ttftMs() <= d.limitMs(boundTTFT)/2 && othersMs > (d.endMs-d.firstTokenMs)/2
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -166,6 +167,9 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 		result.Judged = "tasks"
 		result.CutOff = r.tasks.numCutOff
 	}
+	if t := r.tasks; t != nil && t.attainment() < counts.attainment() { // an objective is explained instead
+		result.Attainment = new(t.attainment())
+	}
 	if l := r.latencyBreakdown(boundE2E); l.Missed > 0 {
 		result.E2E = l
 	}
@@ -190,11 +194,11 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 
 	result.Text = r.explanationText(result)
 	result.Lowest = result.Attainment
-	if name, c := r.lowestClass(); c.numMissed > 0 {
-		result.Lowest = new(min(counts.attainment(), c.attainment()))
+	if name, c := r.lowestClass(); c.numMissed > c.numOnlySlow {
+		result.Lowest = new(min(optional.Or(result.Attainment, 1), c.attainment()))
 		result.Text += fmt.Sprintf(" The lowest class, %s, has an SLO attainment of %s: %s of its %s missed.",
 			metrics.ClassName(name), human.Attainment(c.attainment()),
-			human.Count(float64(c.numMissed)), human.Counted(c.total, "request"))
+			human.Count(float64(c.numMissed-c.numOnlySlow)), human.Counted(c.total, "request"))
 	}
 	return result
 }

@@ -19,6 +19,8 @@ func (r *Run) explanationText(result *Explanation) string {
 	switch {
 	case result.Measured == 0:
 		return nothingMeasured
+	case result.Missed == 0 && r.Target.HasObjectives(): // their results say it all
+		return ""
 	case result.Missed == 0 && r.numUnchecked > 0:
 		return fmt.Sprintf("None of %s is known to have missed the SLO.", measured)
 	case result.Missed == 0:
@@ -29,8 +31,8 @@ func (r *Run) explanationText(result *Explanation) string {
 	if !first.holdsOverall && len(result.Causes) > 1 {
 		extent = percent(first.Share) + " of them"
 	}
-	text := fmt.Sprintf("%s of %s missed the SLO, %s because %s.",
-		human.Count(float64(result.Missed)), measured, extent, first.Text)
+	text := fmt.Sprintf("%s of %s %s, %s because %s.",
+		human.Count(float64(result.Missed)), measured, r.missPredicate(), extent, first.Text)
 	for i, further := range result.Causes[1:] {
 		text += fmt.Sprintf(" A %s cause, for %s of them, is that %s.",
 			[maxCauses - 1]string{"second", "third"}[i], percent(further.Share), further.Text)
@@ -117,6 +119,9 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 		}
 		return limitTexts[limit] + where + " kept them in the queue, although their instance had spare capacity"
 	case Interrupted:
+		if diag.examinesGaps() {
+			return "the prefills of other prompts" + where + " lengthened the forward passes that decoded them"
+		}
 		return "other prompts" + where + " interrupted their decoding, while their TTFT had time to spare"
 	}
 

@@ -295,6 +295,9 @@ func (r *Run) latencyBreakdown(b latencyBound) *Latency {
 	if len(limits) == 1 {
 		latency.heading = boundNames[b] + " above " + formatLimit(limits[0])
 	}
+	if b == boundTPOT && r.examinesGaps() {
+		latency.heading = "The highest TPOTs"
+	}
 	return latency
 }
 

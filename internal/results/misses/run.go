@@ -63,6 +63,7 @@ type Call struct {
 	isMeasured, lostInstance bool
 	slo                      *metrics.SLA
 	missedBounds             [numBounds]bool
+	isOnlySlowSample         bool // it exceeds the limit of an objective, which does not lower the attainment
 }
 
 // Reusable returns the tokens of the prompt that a cache without limits would have held.
@@ -89,8 +90,9 @@ type Run struct {
 	numUnchecked int
 	fleet        fleet
 	faults       []faultPeriod
-	tasks        *taskOutcomes  // nil unless tasks have bounds
-	strain       metrics.Strain // how the fleet coped under Target
+	tasks        *taskOutcomes            // nil unless tasks have bounds
+	strain       metrics.Strain           // how the fleet coped under Target
+	examined     *metrics.ObjectiveResult // the objective whose slow samples count as misses, or nil
 }
 
 // Read loads a run. target may be nil.
@@ -110,15 +112,18 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 	}
 
 	var queues metrics.Queues
-	if err := r.readCalls(&queues); err != nil {
+	objectives := metrics.ObjectiveTally{SLA: target, Percentiles: true}
+	if err := r.readCalls(&queues, &objectives); err != nil {
 		return nil, err
 	}
 
 	// The stored summary assessed the queues under the run's own SLO, so reassess them under any other target.
 	if target != nil {
+		r.restateObjectives(&objectives)
 		queues.Restate(&r.Summary)
 	}
 	r.strain = r.Summary.Strain()
+	r.markSlowSamples()
 
 	r.faults, err = readFaults(dir)
 	return r, err
@@ -142,7 +147,7 @@ func (r *Run) measurement() metrics.Measurement {
 	return s.Accounting.WholeRun(-1, s.DurationMs, s.Tasks != nil && s.Tasks.Profile != nil)
 }
 
-func (r *Run) readCalls(queues *metrics.Queues) error {
+func (r *Run) readCalls(queues *metrics.Queues, objectives *metrics.ObjectiveTally) error {
 	rows, err := r.Requests()
 	if errors.Is(err, os.ErrNotExist) {
 		return usererr.New("the run %s has no %s, from which its misses are explained", r.Dir, rundir.RequestsFile).
@@ -175,6 +180,7 @@ func (r *Run) readCalls(queues *metrics.Queues) error {
 		if window.Contains(row.EndMs) {
 			queues.Add(0, &row.Row, r.Target)
 		}
+		addToObjectives(objectives, &row.Row, &window)
 
 		c := r.newCall(&row)
 		c.slo = sloByClass[row.Class]
@@ -292,10 +298,13 @@ func (c *Call) limitMs(b latencyBound) float64 {
 	return *cmp.Or([numBounds]*float64{c.slo.TTFTMs, c.slo.ITLMs, c.slo.E2EMs}[b], new(math.Inf(1)))
 }
 
-// missCounts counts the measured calls or tasks, and those that missed. numMissed includes numLost.
-type missCounts struct{ total, numMissed, numLost int64 }
+// missCounts counts the measured calls or tasks, and those that missed. numMissed includes numLost, and the
+// numOnlySlow calls that exceed only the limit of an objective.
+type missCounts struct{ total, numMissed, numLost, numOnlySlow int64 }
 
-func (c missCounts) attainment() float64 { return float64(c.total-c.numMissed) / float64(c.total) }
+func (c missCounts) attainment() float64 {
+	return float64(c.total-c.numMissed+c.numOnlySlow) / float64(c.total)
+}
 
 func (r *Run) countCalls() missCounts { return countMisses(r.calls, r.measurement()) }
 
@@ -309,6 +318,9 @@ func countMisses(calls []*Call, m metrics.Measurement) missCounts {
 		}
 		if c.missesSLO() {
 			n.numMissed++
+		}
+		if c.isOnlySlowSample {
+			n.numOnlySlow++
 		}
 	}
 	return n
@@ -334,11 +346,11 @@ func (r *Run) AnyMissed() bool { return r.countCalls().numMissed > 0 }
 
 // decidingCounts returns the counts that decide the attainment. These are the tasks' counts if their attainment is
 // lower, if no call was measured, or if only tasks have bounds and no call missed.
-// Otherwise they are the calls' counts.
+// Otherwise, and to explain an objective, they are the calls' counts.
 func (r *Run) decidingCounts() (n missCounts, ofTasks bool) {
 	n = r.countCalls()
 	t := r.tasks
-	if t == nil || t.total == 0 {
+	if t == nil || t.total == 0 || r.examined != nil {
 		return n, false
 	}
 

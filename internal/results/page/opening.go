@@ -227,6 +227,26 @@ func AttainmentTile(attainment *float64, met bool) Tile {
 	return Tile{Value: FormatAttainment(attainment) + " ✗", Name: "within the SLO", style: Bad}
 }
 
+// PlainLimitsTile is the [AttainmentTile] beside objectives, where the attainment does not cover the whole SLO.
+func PlainLimitsTile(attainment float64, isEnough bool) Tile {
+	t := AttainmentTile(&attainment, isEnough)
+	t.Name = "within the plain limits"
+	return t
+}
+
+// ObjectiveTiles shows each objective beside its limit, the tightest first.
+func ObjectiveTiles(results metrics.ObjectiveResults) (tiles []Tile) {
+	for _, r := range results.Sorted() {
+		t := Tile{Value: r.FormatValue(), Name: r.Label(), Remark: "SLO " + human.Bound(r.LimitMs)}
+		if r.Missed() {
+			t.Value += " ✗"
+			t.style = Bad
+		}
+		tiles = append(tiles, t)
+	}
+	return tiles
+}
+
 // LatencyTile shows a latency beside its bound, which may be nil.
 func LatencyTile(name string, ms float64, bound *float64) Tile {
 	t := Tile{Value: human.Duration(ms), Name: name}

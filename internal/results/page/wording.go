@@ -2,6 +2,7 @@ package page
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"regexp"
 	"slices"
@@ -119,4 +120,17 @@ func IsLoad(key string) bool {
 // All reports whether a condition holds for every item of a list.
 func All[T any](list []T, holds func(T) bool) bool {
 	return !slices.ContainsFunc(list, func(item T) bool { return !holds(item) })
+}
+
+// DescribeSLO states an SLO with the attainment that its plain limits need. calls is as in [JudgedBy].
+func DescribeSLO(sla *metrics.SLA, attain float64, calls string) string {
+	objectives, plainLimits := sla.Texts()
+	share := fmt.Sprintf("%.6g %% of the %s", 100*attain, JudgedBy(sla, calls))
+	switch {
+	case !sla.OnlyObjectives():
+		return human.Join("; ", objectives, share+" within "+plainLimits)
+	case attain != new(metrics.SLA).Share():
+		return objectives + "; " + share + " served in full"
+	}
+	return objectives
 }

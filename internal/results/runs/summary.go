@@ -60,6 +60,12 @@ func (r *Run) Targets() *metrics.SLA {
 	return &sla
 }
 
+// Objectives returns the results of the objectives in the run's SLO.
+func (r *Run) Objectives() (results metrics.ObjectiveResults) {
+	r.decodeSection(summarykey.Objectives, &results)
+	return results
+}
+
 // OfMeasured copies a column, with NaN for requests that did not complete inside the window. For ttft_ms, a completed
 // request counts if its first token falls inside the window.
 func (r *Run) OfMeasured(column string) []float64 {

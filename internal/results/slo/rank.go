@@ -1,6 +1,7 @@
 package slo
 
 import (
+	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -33,8 +34,8 @@ func Score(attainment float64, results metrics.ObjectiveResults, attain float64)
 	return min(attainment, attain/(attain+float64(Tightness(results...)*(1-attain))))
 }
 
-// Worst returns a copy of results in which each is replaced by that of another part of the run, if that is tighter.
-// A part that lacks a latency replaces nothing.
+// Worst returns a copy of results in which each takes the used budget and the value of another part of the run, where
+// those are higher. A part that lacks a latency changes nothing.
 func Worst(results, ofPart metrics.ObjectiveResults) metrics.ObjectiveResults {
 	results = slices.Clone(results)
 	for _, r := range ofPart {
@@ -43,10 +44,24 @@ func Worst(results, ofPart metrics.ObjectiveResults) metrics.ObjectiveResults {
 		case known == nil:
 			results = append(results, r)
 		default:
-			*known = *metrics.ObjectiveResults{*known, r}.Tightest()
+			*known = worseOf(*known, r)
 		}
 	}
 	return results
+}
+
+// worseOf compares the values apart from the budgets, which stop growing once all samples exceed the limit.
+func worseOf(a, b metrics.ObjectiveResult) metrics.ObjectiveResult {
+	valueMs := func(r metrics.ObjectiveResult) float64 {
+		if r.Missed() {
+			return optional.Or(r.ValueMs, math.Inf(1))
+		}
+		return optional.Or(r.ValueMs, math.Inf(-1))
+	}
+
+	worse := *metrics.ObjectiveResults{a, b}.Tightest()
+	worse.ValueMs = optional.Finite(max(valueMs(a), valueMs(b)))
+	return worse
 }
 
 // Values formats results without their limits, the tightest first: "p99 ITL 44.3 ms, p99 TTFT 1.18 s".
@@ -55,4 +70,12 @@ func Values(results ...metrics.ObjectiveResult) (text string) {
 		text = human.Join(", ", text, r.Label()+" "+r.FormatValue())
 	}
 	return text
+}
+
+// TightestValue is [Values] for the tightest result alone. It returns a dash without any.
+func TightestValue(results metrics.ObjectiveResults) string {
+	if len(results) == 0 {
+		return human.Missing
+	}
+	return Values(*results.Tightest())
 }

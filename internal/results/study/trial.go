@@ -46,10 +46,17 @@ func (t *Target) LowestOf() string {
 }
 
 // Percentile names the highest of a summary's percentiles, such as p95, that does not exceed Attain. It is at least
-// p50, and p99 without an SLA.
+// p50, and p99 without an SLA. Under objectives alone, their highest percentile of a request takes the place of Attain.
 func (t *Target) Percentile() string {
+	share := 0.0
+	for _, o := range t.SLA.ObjectivesFor("") {
+		if t.SLA.OnlyObjectives() && !o.LimitsGaps() {
+			share = max(share, o.Percent()/100)
+		}
+	}
+
 	for _, percent := range []int{99, 95, 90, 75} {
-		if t.SLA == nil || t.Attain >= float64(percent)/100 {
+		if t.SLA == nil || cmp.Or(share, t.Attain) >= float64(percent)/100 {
 			return fmt.Sprint("p", percent)
 		}
 	}

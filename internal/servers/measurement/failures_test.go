@@ -71,7 +71,7 @@ func TestAVerdictOnOneRequestFollowsItsRowAndItsBounds(t *testing.T) {
 		{failedTimes, metrics.Row{Status: metrics.Completed, OutputTokens: 1, Reason: metrics.ContextClipped}, missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1, loggedFailures: 1}},
 		{failedTimes, metrics.Row{Status: metrics.Unfinished}, missCounts{}},
 	} {
-		v := sloComparison{&metrics.SLA{ITLMs: new(10.0)}, map[string]*missCounts{}}
+		v := sloComparison{sla: &metrics.SLA{ITLMs: new(10.0)}, countsByClass: map[string]*missCounts{}}
 		v.add(c.times, &c.row)
 		expect.Same(t, i, *v.countsFor(""), c.want)
 	}
@@ -80,7 +80,7 @@ func TestAVerdictOnOneRequestFollowsItsRowAndItsBounds(t *testing.T) {
 		{requests: 1000, simulatedMisses: 10, partlyTimed: 501}: "true*too pessimistic",
 	} {
 		s := &metrics.Summary{Logged: &metrics.Logged{}}
-		(&sloComparison{&metrics.SLA{ITLMs: new(10.0)}, map[string]*missCounts{"": &n}}).addToSummary(s, true)
+		(&sloComparison{sla: &metrics.SLA{ITLMs: new(10.0)}, countsByClass: map[string]*missCounts{"": &n}}).addToSummary(s, true)
 		expect.Says(t, n, fmt.Sprint(s.Logged.Attainment.Partial, s.Findings), want)
 	}
 }

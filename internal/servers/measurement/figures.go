@@ -145,9 +145,19 @@ func (f *Figures) setFromRequests(requests []request) {
 	}
 }
 
-// Judge returns a sentence for each bound of an SLO, with the fraction of the completed requests that met it. The
-// percentiles of a summary give only a range for that fraction.
+// Judge returns a sentence for each objective of an SLO, and one for each bound with the fraction of the completed
+// requests that met it. The percentiles of a summary give only a range for that fraction.
 func (f *Figures) Judge(slo *metrics.SLA) (sentences []string) {
+	for _, r := range f.judgeObjectives(slo).Sorted() {
+		verdict := "holds"
+		if r.BudgetUsed == nil {
+			verdict = "cannot be judged"
+		} else if r.Missed() {
+			verdict = "is missed"
+		}
+		sentences = append(sentences, fmt.Sprintf("In the measurement, %v, so that objective %s.", r, verdict))
+	}
+
 	for i, bound := range []*float64{slo.TTFTMs, slo.ITLMs, slo.E2EMs} {
 		if bound == nil {
 			continue

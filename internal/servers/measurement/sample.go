@@ -50,7 +50,7 @@ func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
 	s := &Sample{
 		stride:       uint64(t.Report().Measured/sampleSize + 1),
 		loggedByHash: map[uint64]loggedRequest{},
-		slo:          sloComparison{sla, map[string]*missCounts{}},
+		slo:          sloComparison{sla, map[string]*missCounts{}, newObjectiveComparison(sla)},
 	}
 	s.report = t.Report()
 	s.fromMs = math.Inf(1)

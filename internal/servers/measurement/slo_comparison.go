@@ -2,6 +2,7 @@ package measurement
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -16,6 +17,7 @@ import (
 type sloComparison struct {
 	sla           *metrics.SLA           // if nil, nothing is counted
 	countsByClass map[string]*missCounts // the only key is "", unless classes have their own SLOs
+	objectives    objectiveComparison
 }
 
 // missCounts counts the SLO misses of one class of requests.
@@ -67,6 +69,8 @@ func (c *sloComparison) add(logged Times, simulated *metrics.Row) {
 	if c.sla == nil || simulated.Status == metrics.Unfinished {
 		return
 	}
+	c.objectives.add(logged, simulated)
+
 	fullSLO := c.sla.For(simulated.Class)
 	failed := logged == failedTimes
 
@@ -128,9 +132,13 @@ func exceedsLimits(slo metrics.SLA, logged Times) bool {
 // addToSummary sets the attainments in summary.Logged, which must exist. sameFleet says that the simulated fleet probably
 // wrote the log; only then is a difference a contradiction, which gets a finding.
 func (c *sloComparison) addToSummary(summary *metrics.Summary, sameFleet bool) {
+	if results := c.objectives.loggedResults(); results != nil {
+		summary.Logged.Objectives = &results
+	}
+
 	// A class of which only failures were counted has no latencies to compare.
 	maps.DeleteFunc(c.countsByClass, func(_ string, m *missCounts) bool { return m.loggedFailures == m.requests })
-	limitsRequests := c.sla != nil && (c.sla.For("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
+	limitsRequests := c.sla != nil && (c.sla.Limits("") != metrics.SLA{} || c.sla.OwnTargets() != nil)
 	if len(c.countsByClass) == 0 || !limitsRequests {
 		return
 	}
@@ -145,19 +153,26 @@ func (c *sloComparison) addToSummary(summary *metrics.Summary, sameFleet bool) {
 	}
 	pair.Measured, pair.Simulated = counts.attainments()
 	summary.Logged.Attainment = pair
+
+	difference, isSimulationWorse := c.objectives.contradiction()
+	if pair.Differs {
+		difference = fmt.Sprintf("SLO attainment is %s by the log's own times, but %s",
+			human.Attainment(pair.Measured)+human.InClass(class), human.Attainment(pair.Simulated))
+		isSimulationWorse = counts.simulatedMisses > counts.loggedMisses
+	}
+	pair.Differs = sameFleet && difference != ""
 	if !pair.Differs {
 		return
 	}
 
 	meaning := "those misses have a cause that the simulation lacks, and another fleet may have them too. " +
 		"Look for it before you change the fleet"
-	if counts.simulatedMisses > counts.loggedMisses {
+	if isSimulationWorse {
 		meaning = "the simulation is too pessimistic, and may ask for too large a fleet. " +
 			"Check the fleet's configuration, and correct the times with reprise fit"
 	}
 	summary.Findings.Add("log_differs",
-		"SLO attainment is %s by the log's own times, but %s in the simulation of the same requests. If this fleet wrote the log, %s.",
-		human.Attainment(pair.Measured)+human.InClass(class), human.Attainment(pair.Simulated), meaning)
+		"%s in the simulation of the same requests. If this fleet wrote the log, %s.", difference, meaning)
 }
 
 // classToReport returns the class with the lowest attainment on either side. Classes with a contradiction go first.

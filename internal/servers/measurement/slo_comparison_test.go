@@ -46,7 +46,7 @@ func TestBothSidesAreJudgedOnlyByTheBoundsThatTheLogHasTimesFor(t *testing.T) {
 
 func TestWithTargetsForClassesALogIsJudgedByItsLowestClass(t *testing.T) {
 	sla := &metrics.SLA{Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(100.0)}, {Name: "batch", TTFTMs: new(1000.0)}}}
-	v := sloComparison{sla, map[string]*missCounts{}}
+	v := sloComparison{sla: sla, countsByClass: map[string]*missCounts{}}
 	for i := range 8 {
 		ms := []float64{50, 500}[i/4]
 		row := &metrics.Row{Status: metrics.Completed, OutputTokens: 1, FirstMs: ms, LastMs: ms, EndMs: ms}

@@ -36,13 +36,15 @@ func (r *run) classTable() page.Table {
 
 	t := page.Table{Title: "Classes of " + r.Name, Head: page.Cells("class"), Run: r.number}
 	if targets := r.Targets().String(); targets != "" {
+		t.Note = "SLOs: " + targets + "."
+	}
+	if t.Note != "" && !r.Targets().OnlyObjectives() {
 		columns = append(columns, summaryMetric{
 			summarykey.Attainment,
 			"attainment",
 			"share",
 			"requests that meet the SLO of their class ÷ its requests",
 		})
-		t.Note = "SLOs: " + targets + "."
 	}
 
 	for _, m := range columns {

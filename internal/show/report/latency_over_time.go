@@ -53,8 +53,7 @@ func addTargets(p *page.Plot, lines []page.Series) {
 
 // targetLines returns a line for each bound that some run or class has on a latency.
 func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []page.Series) {
-	add := func(sla metrics.SLA, suffix string) {
-		ms := boundOn(l, &sla)
+	add := func(ms *float64, suffix string) {
 		if ms != nil && !slices.ContainsFunc(lines, func(s page.Series) bool { return s.Line[0][1] == *ms }) {
 			line := page.TargetLine(from, to, *ms)
 			line.Name += " " + human.Bound(*ms) + suffix
@@ -64,9 +63,14 @@ func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []pa
 
 	for _, r := range rep.runs {
 		sla := r.Targets()
-		add(*sla, "")
+		add(boundOn(l, sla), "")
+		for _, o := range r.Objectives() {
+			if o.Metric == l.Key {
+				add(&o.LimitMs, " for "+o.Label())
+			}
+		}
 		for _, class := range sla.OwnTargets() {
-			add(sla.For(class.Name), " for "+class.Name)
+			add(boundOn(l, new(sla.For(class.Name))), " for "+class.Name)
 		}
 	}
 	return lines

@@ -66,7 +66,7 @@ func largestChanges(c *compare.Result) page.Table {
 	for _, f := range sortedByChange(c) {
 		repeatsCost := priced && f.Summary == summarykey.GPUHours
 		moved := f.Common && f.Unit != "ms" && changeSize(f) >= minNoticeableChange && !repeatsCost
-		if f.Primary || moved || f.Summary == summarykey.Attainment {
+		if f.Primary || f.InSLO || moved || f.Summary == summarykey.Attainment {
 			f.Label = page.Abbreviations.Replace(f.Label)
 			if f.Summary == summarykey.ScalingUSD {
 				f.Label = "cost of the run"

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
@@ -177,7 +179,7 @@ func (r *run) leadText() string {
 
 // attainment returns the fraction of the due requests that met their bounds, or NaN without bounds.
 func (r *run) attainment() float64 {
-	if r.Targets().String() == "" {
+	if sla := r.Targets(); sla.String() == "" || sla.OnlyObjectives() {
 		return math.NaN()
 	}
 	m := r.Measured()
@@ -200,8 +202,6 @@ func (r *run) weakestClass() (name string, lowest float64) {
 
 func (r *run) isSaturated() bool { return r.Summary.Get(summarykey.Saturated).Bool() }
 
-func (r *run) requiredPercent() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
-
 // verdict checks the stored summary against the SLO. It returns [slo.Unmeasured] if the summary cannot be decoded.
 func (r *run) verdict() slo.Verdict {
 	s := r.Decode()
@@ -214,7 +214,29 @@ func (r *run) verdict() slo.Verdict {
 func (r *run) meetsSLO() bool { return r.verdict() == slo.Met }
 
 func (r *run) missesSLO() bool {
-	return r.verdict().Misses() && !math.IsNaN(r.attainment())
+	return r.verdict().Misses() && r.isJudged()
+}
+
+// isJudged reports whether the run has an SLO, and measured requests against it.
+func (r *run) isJudged() bool {
+	return !math.IsNaN(r.attainment()) || (r.Objectives() != nil && r.Measured().Calls > 0)
+}
+
+// worstObjectives returns the worst result of each objective in some runs.
+func worstObjectives(group []*run) metrics.ObjectiveResults {
+	results := group[0].Objectives()
+	for _, r := range group[1:] {
+		results = slo.Worst(results, r.Objectives())
+	}
+	return results
+}
+
+// loggedObjectives returns the results of the objectives by the times in the run's log.
+func (r *run) loggedObjectives() metrics.ObjectiveResults {
+	if s := r.Decode(); s != nil && s.Logged != nil {
+		return optional.Or(s.Logged.Objectives, nil)
+	}
+	return nil
 }
 
 // headline returns the first line that the run would have printed,
@@ -239,7 +261,7 @@ func (r *run) answer() page.Answer {
 	verdict, hasSLO := r.verdict(), r.Targets().String() != ""
 	lost := float64(r.Measured().Lost)
 	logged := r.Figure(summarykey.LoggedAttainmentMeasured)
-	logMisses := slo.Facts{Lowest: logged}.Judge(r.target.Attain).Misses()
+	logMisses := slo.Facts{Lowest: logged, Tightest: r.loggedObjectives().Tightest()}.Judge(r.target.Attain).Misses()
 	switch {
 	case verdict == slo.Met && !logMisses:
 		answer.Style = page.Good
@@ -250,7 +272,7 @@ func (r *run) answer() page.Answer {
 	var sentences []string
 	if verdict == slo.Unreached {
 		sentences = append(sentences, human.Sentence(verdict.Reason()))
-	} else if hasSLO && math.IsNaN(r.attainment()) {
+	} else if hasSLO && !r.isJudged() {
 		sentences = append(sentences, "No request was measured against the SLO.")
 	}
 	if class, lowest := r.weakestClass(); class != "" && r.Targets().OwnTargets() == nil {
@@ -258,7 +280,11 @@ func (r *run) answer() page.Answer {
 	}
 
 	// If the simulation meets the SLO and the log misses it, the headline already says so.
-	if inHeadline := verdict == slo.Met && logMisses; !math.IsNaN(logged) && !inHeadline {
+	inHeadline := verdict == slo.Met && logMisses
+	if results := r.loggedObjectives(); results != nil && !inHeadline {
+		sentences = append(sentences, fmt.Sprintf("In your log, %v.", results))
+	}
+	if !math.IsNaN(logged) && !inHeadline && !r.Targets().OnlyObjectives() {
 		sentences = append(sentences, fmt.Sprintf("The times in your log give an SLO attainment of %s%s.",
 			page.FormatAttainment(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
 	}
@@ -275,8 +301,11 @@ func (r *run) answer() page.Answer {
 // tiles shows the attainment, the cost, the tail latencies and the task time of a run, or their means over repetitions.
 func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 	stored := func(path string) float64 { return meanMetric(group, path) }
+	tiles = page.ObjectiveTiles(worstObjectives(group))
 	switch attainment := meanOf(group, (*run).attainment); {
 	case math.IsNaN(attainment):
+	case tiles != nil: // the attainment is only a part of the verdict
+		tiles = append(tiles, page.PlainLimitsTile(attainment, group[0].target.Reaches(attainment)))
 	case rep.judgesAttainment():
 		tiles = append(tiles, page.AttainmentTile(&attainment, page.All(group, (*run).meetsSLO)))
 	default:
@@ -286,6 +315,9 @@ func (rep *Report) tiles(group []*run) (tiles []page.Tile) {
 	perHour, perMillion := rep.meanCosts(group)
 	tiles = append(tiles, page.CostTile(perHour, perMillion, meanOf(group, rep.namedGPUs)))
 	for _, l := range rep.keyLatencies() {
+		if slices.ContainsFunc(group[0].Objectives(), func(o metrics.ObjectiveResult) bool { return o.Metric == l.Key }) {
+			continue
+		}
 		bound := boundOn(l, group[0].Targets())
 		if group[0].Targets().OwnTargets() != nil { // the percentile mixes requests with other bounds
 			bound = nil

@@ -201,8 +201,11 @@ func isUndecidedLive(c *compare.Result) bool {
 }
 
 // hasExplicitAttain reports whether the user said which fraction of the requests must meet the bounds.
+// An objective says that by itself.
 func (rep *Report) hasExplicitAttain() bool {
-	return rep.options.Attain > 0 || rep.anyRun(func(r *run) bool { return r.Targets().Attain != nil })
+	return rep.options.Attain > 0 || rep.anyRun(func(r *run) bool {
+		return r.Targets().Attain != nil || r.Targets().HasObjectives()
+	})
 }
 
 // describeAttainments gives the systems' SLO attainments, without a verdict.
@@ -237,11 +240,10 @@ func (rep *Report) targetAnswer(systems []system) (answer page.Answer, picksOne 
 	var targets, names []string
 	var withSLO, meetingSLO []system
 	for _, s := range systems {
-		if !math.IsNaN(s.runs[0].attainment()) {
+		if s.runs[0].isJudged() {
 			withSLO = append(withSLO, s)
 			first := s.runs[0]
-			target := first.requiredPercent() + " of the " +
-				page.JudgedBy(first.Targets(), "requests") + " within " + first.Targets().String()
+			target := page.DescribeSLO(first.Targets(), first.target.Attain, "requests")
 			targets = page.AppendNew(targets, target)
 		}
 		if page.All(s.runs, (*run).meetsSLO) {
@@ -273,6 +275,11 @@ func (rep *Report) targetAnswer(systems []system) (answer page.Answer, picksOne 
 	answer.Reasons = []string{"The SLO is " + targets[0] + ", without a growing queue."}
 	if len(targets) > 1 {
 		answer.Reasons[0] = "The runs have different SLOs. Each must meet its own, without a growing queue."
+	}
+	for _, s := range withSLO {
+		if results := worstObjectives(s.runs); results.Missed() && len(systems) <= maxCards {
+			answer.Reasons[0] += fmt.Sprintf(" In %s, %v.", s.name, results.Tightest())
+		}
 	}
 
 	allSameSLO := len(withSLO) == len(systems) && len(targets) == 1

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // maxShownInFull is the number of systems or comparisons up to which text output gives all tables for each.
@@ -45,6 +47,12 @@ func (rep *Report) overviewColumns() []overviewColumn {
 			mean(func(r *run) float64 { return float64(r.Measured().Lost) }),
 			human.Count,
 		})
+	}
+	for _, o := range worstObjectives(rep.runs) {
+		valueMs := func(group []*run) float64 {
+			return page.OrNaN(optional.Or(worstObjectives(group).Find(o), metrics.ObjectiveResult{}).ValueMs)
+		}
+		columns = append(columns, overviewColumn{o.Label() + " ≤ " + human.Bound(o.LimitMs), valueMs, human.Duration})
 	}
 	for _, l := range rep.keyLatencies() {
 		columns = append(columns, overviewColumn{

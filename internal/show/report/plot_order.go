@@ -100,7 +100,7 @@ func (r *run) fractionAboveBound(l *compare.Latency) float64 {
 	targets := r.Targets()
 	classes := r.Requests.Texts("class")
 	for i, ms := range r.OfMeasured(l.Column) {
-		classSLO := targets.For(classes.At(i))
+		classSLO := targets.Limits(classes.At(i))
 		limit := boundOn(l, &classSLO)
 		if limit == nil || math.IsNaN(ms) {
 			continue

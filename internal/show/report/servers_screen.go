@@ -52,7 +52,7 @@ func withDecidingFigures(r *compare.Result) *compare.Result {
 	brief.Figures = nil
 
 	for _, f := range r.Figures {
-		if f.Primary || f.Summary == summarykey.Attainment || isRatioWithCacheHits(f) {
+		if f.Primary || f.InSLO || f.Summary == summarykey.Attainment || isRatioWithCacheHits(f) {
 			f.Primary = true
 			f.Label = page.Abbreviations.Replace(f.Label)
 			f.BaseSpread = compare.Number(math.NaN())

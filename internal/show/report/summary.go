@@ -121,6 +121,11 @@ func (rep *Report) tableByRun(rows ...summaryMetric) page.Table {
 // keyMetricTables returns the headline tables. The first holds the totals.
 func (rep *Report) keyMetricTables() []page.Table {
 	rows := rep.runMetrics()
+	if page.All(rep.runs, func(r *run) bool { return math.IsNaN(r.attainment()) }) {
+		rows = slices.DeleteFunc(rows, func(m summaryMetric) bool {
+			return m.path == summarykey.Attainment || m.path == summarykey.Goodput
+		})
+	}
 	if rep.hasSeveralRuns() {
 		for _, l := range rep.latencies() {
 			rows = append(rows, latencyMetric(l, "median"), latencyMetric(l, "p90"), latencyMetric(l, "p99"))

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -47,10 +48,10 @@ const clearlyBetterSuffix = ", which is clearly better"
 // noticeableGain is the least difference between two attainments that an answer points out.
 const noticeableGain = 0.005
 
-// attainmentOf returns the attainment that is compared with the target, or NaN.
+// attainmentOf returns the attainment that is compared with the target, or NaN. Under objectives, it is [slo.Score].
 func attainmentOf(f *study.Fleet, t *study.Target) float64 {
 	attainment, _ := f.Deciding(t)
-	return page.OrNaN(attainment)
+	return slo.Score(page.OrNaN(attainment), f.Objectives, t.Attain)
 }
 
 // shownAlternatives returns the alternatives that get a row: those on the user's axes, bucket borders, cheaper routers,
@@ -119,6 +120,7 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, medium outputM
 		separator          string // between the values
 		values             []string
 		attainments        []float64
+		objectives         metrics.ObjectiveResults
 	}
 	var rows []row
 	for _, alt := range alternatives {
@@ -174,13 +176,16 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, medium outputM
 		rows[i].values = append(rows[i].values, value)
 		if alt.Fleet != nil && alt.Fleet.Attainment != nil && !alt.Fleet.Estimated {
 			rows[i].attainments = append(rows[i].attainments, attainmentOf(alt.Fleet, &answer.Target))
+			rows[i].objectives = append(rows[i].objectives, alt.Fleet.Objectives...)
 		}
 	}
 
 	label := "instead"
 	for _, r := range rows {
 		text := r.axis + strings.Join(r.values, r.separator) + ": " + r.cost
-		if r.attainments != nil {
+		if r.objectives != nil {
+			text += "; " + slo.TightestValue(r.objectives)
+		} else if r.attainments != nil {
 			ends := []string{
 				human.Attainment(slices.Min(r.attainments)),
 				human.Attainment(slices.Max(r.attainments)),

@@ -36,9 +36,9 @@ const (
 func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	var bars []fleetBar
 	if r.Best != nil {
-		remark := "SLO attainment " + describeVerdict(r.Best, &r.Target)
+		remark := describeVerdict(r.Best, &r.Target)
 		if c := r.Confirmation; c != nil {
-			remark += "; " + describeConfirmation(c)
+			remark += "; " + describeConfirmation(c, &r.Target)
 		}
 		bars = append(bars, fleetBar{"Recommended", remark, r.Best, chosenColour})
 	}
@@ -46,7 +46,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	if f := r.Closest; f != nil {
 		why := whyItFails(f, &r.Target)
 		if r.Refuted() {
-			why = describeConfirmation(r.Confirmation)
+			why = describeConfirmation(r.Confirmation, &r.Target)
 		} else if isVoid(r) {
 			why = "did not run under the load that was asked for"
 		}
@@ -54,7 +54,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	}
 
 	if f := r.Baseline; f != nil {
-		bars = append(bars, fleetBar{"Today", "SLO attainment " + describeVerdict(f, &r.Target), f, todayColour})
+		bars = append(bars, fleetBar{"Today", describeVerdict(f, &r.Target), f, todayColour})
 	}
 	if c := r.Confirmation; c != nil && c.Replaced != nil {
 		bars = append(bars, fleetBar{
@@ -144,13 +144,13 @@ func isCheaper(a, b *study.Fleet) bool {
 // compareWithBest says how a fleet that meets the target compares with the recommended one.
 func compareWithBest(f *study.Fleet, r *study.Recommendation) string {
 	if r.Best == nil {
-		return "SLO attainment " + describeVerdict(f, &r.Target)
+		return describeVerdict(f, &r.Target)
 	}
 
 	price := priceOf(f)
 	bestPrice := priceOf(r.Best)
 	better := betterAtSamePrice(r)
-	sameCost := "the same cost, and an SLO attainment of " + decidingAttainment(f, &r.Target)
+	sameCost := "the same cost, and " + describeResult(f, &r.Target, "an SLO attainment of ", "")
 	switch {
 	case better != nil && better.Digest == f.Digest:
 		return sameCost + clearlyBetterSuffix
@@ -175,7 +175,7 @@ func roundedPercent(fraction float64) string {
 }
 
 func whyItFails(f *study.Fleet, t *study.Target) string {
-	return human.Join(": ", "SLO attainment only "+decidingAttainment(f, t), describeMisses(f))
+	return human.Join(": ", describeResult(f, t, "SLO attainment only ", ""), describeMisses(f))
 }
 
 // length returns the fleet's cost. It is +Inf without a fleet, so that such a bar sorts last.
@@ -229,13 +229,18 @@ func costliestFailure(failed []study.Record) fleetBar {
 	bar := func(t study.Record) fleetBar {
 		return fleetBar{"Next cheaper", t["reason"], fleetOfRecord(t), failingColour}
 	}
-	b := bar(slices.MaxFunc(failed, func(a, b study.Record) int {
+	costliest := slices.MaxFunc(failed, func(a, b study.Record) int {
 		return cmp.Or(
 			cmp.Compare(bar(a).length(), bar(b).length()),
 			cmp.Compare(a.Number("attainment"), b.Number("attainment")),
+			cmp.Compare(b.Number(study.BudgetColumn), a.Number(study.BudgetColumn)),
 		)
-	}))
-	if b.fleet.Attainment != nil {
+	})
+
+	b := bar(costliest)
+	if costliest[study.BudgetColumn] != "" { // its attainment is only a part of the verdict
+		b.remark = "misses the SLO"
+	} else if b.fleet.Attainment != nil {
 		b.remark = "SLO attainment " + page.FormatAttainment(b.fleet.Attainment) + ", but misses the SLO"
 	}
 	return b

@@ -358,6 +358,10 @@ func missedPeak(f *study.Fleet) string {
 
 // describePrediction gives the SLO attainment of a fleet, a remark on that, and its latencies.
 func describePrediction(f *study.Fleet, t *study.Target, remark string) string {
+	if f.Objectives != nil {
+		return human.Join(", ", fleetObjectives(f, t), missedPeak(f)) + remark
+	}
+
 	var latencies []string
 	add := func(name string, ms *float64) {
 		if ms != nil {
@@ -375,7 +379,7 @@ func describePrediction(f *study.Fleet, t *study.Target, remark string) string {
 
 func describeAttainment(f *study.Fleet, t *study.Target) string {
 	text := describePrediction(f, t, "")
-	if f.LongPrompts != nil {
+	if f.LongPrompts != nil && !t.SLA.OnlyObjectives() {
 		text += "; longest 5 % of prompts: " + page.FormatAttainment(f.LongPrompts)
 	}
 	return text
@@ -383,6 +387,11 @@ func describeAttainment(f *study.Fleet, t *study.Target) string {
 
 func describeMisses(f *study.Fleet) string {
 	var parts []string
+	for _, r := range f.Objectives.Sorted() {
+		if r.Missed() {
+			parts = append(parts, r.Label()+" exceeds "+human.Bound(r.LimitMs))
+		}
+	}
 	for i, n := range []int64{f.Misses.TTFT, f.Misses.TPOT, f.Misses.E2E, f.Misses.NotCompleted} {
 		if n > 0 {
 			parts = append(parts,
@@ -399,13 +408,16 @@ func describeMisses(f *study.Fleet) string {
 	return strings.Join(parts, ", ")
 }
 
-// describeVerdict gives a fleet's attainment, and adds why the fleet misses the SLO or why the number is in doubt.
+// describeVerdict gives a fleet's result, and adds why the fleet misses the SLO or why the number is in doubt.
 func describeVerdict(f *study.Fleet, t *study.Target) string {
-	text := human.Join(", ", decidingAttainment(f, t), missedPeak(f))
+	text := human.Join(", ", describeResult(f, t, "SLO attainment ", ""), missedPeak(f))
 	switch {
+	case f.LogDiffers() && f.Logged.Objectives != nil:
+		logged := describeObjectives(*f.Logged.Objectives, &f.Logged.Attainment.Measured, t)
+		return text + " in the simulation, but " + logged + " in your log"
 	case f.LogDiffers():
 		p := f.Logged.Attainment
-		return fmt.Sprintf("%s%s in the simulation, but %s in your log",
+		return fmt.Sprintf("SLO attainment %s%s in the simulation, but %s in your log",
 			page.FormatAttainment(&p.Simulated), human.InClass(p.Class), page.FormatAttainment(&p.Measured))
 	case f.Unscaled:
 		return text + " at that fixed size, without the autoscaler"

@@ -31,7 +31,9 @@ func addGivenLoads(t *page.Table, s *study.Sweep) {
 		default:
 			verdict = wordsForTarget(s).misses
 		}
-		if p.Attainment != nil {
+		if p.Objectives != nil {
+			verdict += ", with " + describeObjectives(p.Objectives, p.Attainment, &s.Target)
+		} else if p.Attainment != nil {
 			verdict += ", with an attainment of " + human.Attainment(*p.Attainment)
 		}
 

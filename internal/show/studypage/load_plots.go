@@ -30,11 +30,13 @@ type loadPoint struct {
 	load        float64
 	values      [4]float64 // TTFT, TPOT and E2E at the target's percentile, and the attainment
 	errorRanges *metrics.Expected
+	objectives  metrics.ObjectiveResults
 }
 
-func pointOf(load float64, l study.Latency, attainment *float64) loadPoint {
+func pointOf(load float64, l study.Latency, attainment *float64, objectives metrics.ObjectiveResults) loadPoint {
 	return loadPoint{
-		load: load,
+		load:       load,
+		objectives: objectives,
 		values: [...]float64{
 			page.OrNaN(l.TTFTMs),
 			page.OrNaN(l.TPOTMs),
@@ -75,7 +77,7 @@ func headroomPlots(r *study.Recommendation) []page.Plot {
 
 	series := loadSeries{name: "the recommended fleet"}
 	for _, l := range r.Loads {
-		series.points = append(series.points, pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment)))
+		series.points = append(series.points, pointOf(l.Factor, l.Latency, cmp.Or(l.Lowest, l.Attainment), l.Objectives))
 	}
 
 	c := loadChart{
@@ -130,12 +132,12 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 					r.Number(key("e2e_latency")),
 					r.Number(attainmentKey),
 				}
-				series.points = append(series.points, loadPoint{r.Number(loadAxis), values, expected[r["digest"]]})
+				series.points = append(series.points, loadPoint{r.Number(loadAxis), values, expected[r["digest"]], r.Objectives()})
 			}
 		}
 		for _, p := range sweep.Points {
 			if p.Slower && p.Status == study.OK && slices.Equal(p.Labels, knee.Labels) {
-				series.slowerPoints = append(series.slowerPoints, pointOf(page.OrNaN(p.Load), p.Latency, nil))
+				series.slowerPoints = append(series.slowerPoints, pointOf(page.OrNaN(p.Load), p.Latency, nil, p.Objectives))
 			}
 		}
 		chart.series = append(chart.series, series)
@@ -146,45 +148,57 @@ func sweepPlots(sweep *study.Sweep, records []study.Record, expected rangesByDig
 // plots shows attainment and latencies against load, with the targets and the knees. It leaves E2E
 // out unless it has a bound.
 func (c *loadChart) plots() (plots []page.Plot) {
+	plots = c.objectivePlots()
+	if c.target.SLA.OnlyObjectives() {
+		return plots
+	}
+
 	sla := *cmp.Or(c.target.SLA, &metrics.SLA{})
 	bounds := [...]*float64{sla.TTFTMs, sla.ITLMs, sla.E2EMs, &c.target.Attain}
 	for i, name := range [...]string{"TTFT", "TPOT", "E2E", "attainment"} {
-		plot := page.Plot{
-			Key:   loadPlotPrefix + strings.ToLower(name),
-			Title: c.target.Percentile() + " " + name + " as the load grows",
-			X:     c.x,
-			Y:     page.Axis{Unit: "ms"},
-			Help:  "The " + c.kneeName + " marks the highest load that " + c.kneeVerdict + ".",
-		}
 		metric := func(point loadPoint) float64 { return point.values[i] }
-		plot.Series = c.lines(metric)
-		if plot.Series == nil || (name == "E2E" && bounds[i] == nil) {
-			continue
+		plot := c.plot(strings.ToLower(name), c.target.Percentile()+" "+name, metric, bounds[i])
+		if plot.Series != nil && (name != "E2E" || bounds[i] != nil) {
+			plots = append(plots, plot)
 		}
-
-		isAttainment := plot.Key == attainmentPlotKey
-		if !isAttainment {
-			scaleLatencies(&plot, bounds[i])
-		}
-
-		// The band spans from the predicted latencies to those on slower servers.
-		s := &c.series[c.bandedIndex]
-		plot.Series = c.withBand(
-			plot.Series,
-			c.slowerName,
-			curveOf(s.points, metric),
-			extendAboveTop(&plot, curveOf(s.slowerPoints, metric)),
-		)
-		if from, to := plot.Extent(0); bounds[i] != nil && plot.Limit == nil {
-			plot.Series = append(plot.Series, page.TargetLine(min(from, c.x.From), to, *bounds[i]))
-		}
-		if low, _ := plot.Extent(1); isAttainment {
-			plot.Title, plot.Y = "requests within the SLO as the load grows", page.Axis{Unit: "share", From: low}
-		}
-
-		plots = append(plots, plot)
 	}
 	return plots
+}
+
+// plot draws a metric against the load and its bound, which may be nil. Without values, the plot has no series.
+func (c *loadChart) plot(key, name string, metric func(loadPoint) float64, bound *float64) page.Plot {
+	plot := page.Plot{
+		Key:    loadPlotPrefix + key,
+		Title:  name + " as the load grows",
+		X:      c.x,
+		Y:      page.Axis{Unit: "ms"},
+		Help:   "The " + c.kneeName + " marks the highest load that " + c.kneeVerdict + ".",
+		Series: c.lines(metric),
+	}
+	if plot.Series == nil {
+		return plot
+	}
+
+	isAttainment := plot.Key == attainmentPlotKey
+	if !isAttainment {
+		scaleLatencies(&plot, bound)
+	}
+
+	// The band spans from the predicted latencies to those on slower servers.
+	s := &c.series[c.bandedIndex]
+	plot.Series = c.withBand(
+		plot.Series,
+		c.slowerName,
+		curveOf(s.points, metric),
+		extendAboveTop(&plot, curveOf(s.slowerPoints, metric)),
+	)
+	if from, to := plot.Extent(0); bound != nil && plot.Limit == nil {
+		plot.Series = append(plot.Series, page.TargetLine(min(from, c.x.From), to, *bound))
+	}
+	if low, _ := plot.Extent(1); isAttainment {
+		plot.Title, plot.Y = "requests within the SLO as the load grows", page.Axis{Unit: "share", From: low}
+	}
+	return plot
 }
 
 // lines returns a line of the metric against load for each series that has values, with a mark at its knee.

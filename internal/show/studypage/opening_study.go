@@ -74,10 +74,15 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 	opening.Tiles = append([]page.Tile{page.AttainmentTile(attainment, fleet.Meets), cost},
 		trialLatencies(trial, &r.Target)...)
 	opening.Tiles[0].Remark = cmp.Or(scope, missedPeak(fleet))
-	if c := r.Confirmation; r.Refuted() { // the metrics of the given traffic would flatter the fleet
+	if fleet.Objectives != nil && !r.Refuted() {
+		opening.Tiles = append(objectiveTiles(fleet.Objectives, page.OrNaN(attainment), &r.Target), cost)
+	} else if c := r.Confirmation; r.Refuted() { // the metrics of the given traffic would flatter the fleet
 		opening.Tiles = []page.Tile{
 			page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false),
 			page.CostTile(page.OrNaN(fleet.USDPerHour), math.NaN(), fleet.GPUs),
+		}
+		if c.Objectives != nil {
+			opening.Tiles = append(objectiveTiles(c.Objectives, page.OrNaN(c.Lowest), &r.Target), opening.Tiles[1])
 		}
 		opening.Tiles[0].Remark = "on the traffic repeated for " + repetitionLength(c)
 	} else if r.Best != nil {
@@ -95,7 +100,7 @@ func todayTile(r *study.Recommendation) page.Tile {
 	return page.Tile{
 		Value:  formatGPUs(today),
 		Name:   "today",
-		Remark: human.Join(", ", atMaxLoad(r), "SLO attainment "+describeVerdict(today, &r.Target)),
+		Remark: human.Join(", ", atMaxLoad(r), describeVerdict(today, &r.Target)),
 	}
 }
 
@@ -193,7 +198,11 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 		fmt.Sprintf("The figures are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial")),
 	}
 	column := attainmentColumn(&s.Target, []study.Record{best})
-	if attainment := best.Number(column.key); !math.IsNaN(attainment) {
+	latencyTiles := trialLatencies(best, &target)
+	if attainment := best.Number(column.key); best.Objectives() != nil {
+		opening.Tiles = objectiveTiles(best.Objectives(), attainment, &s.Target)
+		latencyTiles = nil
+	} else if !math.IsNaN(attainment) {
 		opening.Tiles = []page.Tile{page.AttainmentTile(&attainment, true)}
 		if column.key == study.LowestColumn {
 			opening.Tiles[0].Remark = column.name
@@ -204,7 +213,7 @@ func sweepOpening(s *study.Sweep, records []study.Record, expected rangesByDiges
 	opening.Answer.Price = page.HourlyPrice(perHour)
 	opening.Answer.Range = human.Join(" ", page.RangeOf(expected[best["digest"]]), slowerKneeNote(s, best))
 	opening.Tiles = append(opening.Tiles, page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
-	opening.Tiles = append(opening.Tiles, trialLatencies(best, &target)...)
+	opening.Tiles = append(opening.Tiles, latencyTiles...)
 	return opening
 }
 
@@ -251,7 +260,7 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 		return cmp.Or(
 			cmp.Compare(b.Number(loadAxis), a.Number(loadAxis)),
 			cmp.Compare(a.Number(costKey), b.Number(costKey)),
-			cmp.Compare(b.Number("attainment"), a.Number("attainment")),
+			cmp.Compare(recordScore(b), recordScore(a)),
 		)
 	})
 

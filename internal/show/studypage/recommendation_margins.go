@@ -76,7 +76,7 @@ func describeMargin(r *study.Recommendation) string {
 	if f == nil || r.MaxLoad != nil {
 		return describeHeadroom(r)
 	}
-	text := "with one instance fewer, SLO attainment is " + decidingAttainment(f, &r.Target)
+	text := "with one instance fewer, " + describeResult(f, &r.Target, "SLO attainment is ", "")
 	if f.Saturated {
 		text += " and the queue grows"
 	}

@@ -70,6 +70,7 @@ func OpenStudy(path string) (*Study, error) {
 		Rows json.RawMessage `json:"rows"`
 	}
 	err = study.Read(filepath.Join(dir, study.SweepFile), study.SweepSchema, &s)
+	attachObjectives(records, s.Rows)
 	return newSweepStudy(&s.Sweep, records, rangesOf(s.Rows)), err
 }
 
@@ -200,10 +201,15 @@ func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
 		costKey, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
 	}
 
-	attainmentKey := attainmentColumn(target, records).key
+	resultKey, limit := attainmentColumn(target, records).key, target.Attain
+	if target.SLA.HasObjectives() {
+		resultKey, limit = study.BudgetColumn, 1
+		p.Title, p.Y.From = "used budget of the tightest objective, by cost", 0
+	}
+
 	meets, misses := page.Series{Name: "meets the SLO", Colour: 3}, page.Series{Name: "misses the SLO", Colour: 7}
 	for _, r := range records {
-		m := page.Mark{At: [2]float64{r.Number(costKey), r.Number(attainmentKey)}}
+		m := page.Mark{At: [2]float64{r.Number(costKey), r.Number(resultKey)}}
 		if len(records) <= maxNamedTrials {
 			m.Name = trialLabel(sweep.Axes, r)
 		}
@@ -223,7 +229,7 @@ func costPlot(sweep *study.Sweep, records []study.Record) page.Plot {
 		return p
 	}
 	_, maxCost := p.Extent(0)
-	p.Series = append(p.Series, page.TargetLine(0, maxCost, target.Attain))
+	p.Series = append(p.Series, page.TargetLine(0, maxCost, limit))
 	return p
 }
 

@@ -35,7 +35,11 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		})
 	} else if meeting := lists.Filter(records, meetsSLO); hasSLO(s) && len(s.Knees) == 0 && len(meeting) > 1 {
 		best, _ := bestTrial(nil, meeting)
-		answer.Title += " Ranked by cost and then by attainment, none of those beats " + recordName(s.Axes, best) + "."
+		tieBreak := "attainment"
+		if s.Target.SLA.HasObjectives() {
+			tieBreak = "the margin to the SLO"
+		}
+		answer.Title += " Ranked by cost and then by " + tieBreak + ", none of those beats " + recordName(s.Axes, best) + "."
 	}
 
 	var trials page.Table
@@ -110,6 +114,9 @@ func loadOfSweep(s *study.Sweep) string {
 }
 
 func targetOfSweep(s *study.Sweep) string {
+	if variesSLO(s) && s.Target.SLA.HasObjectives() {
+		return "that of each trial"
+	}
 	if variesSLO(s) {
 		return fmt.Sprintf("%.6g %% of the requests within the SLO of their trial", 100*s.Target.Attain)
 	}
@@ -174,15 +181,12 @@ func attainmentColumn(target *study.Target, records []study.Record) trialColumn 
 
 func trialColumns(s *study.Sweep, records []study.Record) []trialColumn {
 	target := &s.Target
-	percentile := target.Percentile()
 	columns := []trialColumn{
 		{"gpus", "GPUs", human.Short},
 		{"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
-		attainmentColumn(target, records),
-		{target.FigureOf("ttft"), percentile + " TTFT", human.Duration},
-		{target.FigureOf("tpot"), percentile + " TPOT", human.Duration},
-		{summarykey.OutputThroughput, "output tok/s", human.Count},
 	}
+	columns = append(columns, sloColumns(target, records)...)
+	columns = append(columns, trialColumn{summarykey.OutputThroughput, "output tok/s", human.Count})
 
 	if target.SLA == nil && !s.Job { // no percentile decides, and the order of a queue mostly moves the mean
 		columns = slices.Insert(columns, 3, trialColumn{summarykey.MeanTTFTMs, "mean TTFT", human.Duration})

@@ -89,14 +89,15 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 	}
 
 	return g.Group{
-		renderVerdict(style, text, h.Span(g.Text(trial.Percentile+":")),
-			renderLatency(trial, "TTFT", trial.TTFTMs, form.get(ttftField)),
-			renderLatency(trial, "TPOT", trial.TPOTMs, form.get(tpotField))),
+		renderVerdict(style, text, renderLatencies(form, trial)...),
 		h.Div(h.Class("figures"), r.capacityTile(form), costTile(trial)),
 		r.renderThroughput(*trial, style == styleBad),
 		g.Iff(style == styleBad && trial.Attainment != nil, func() g.Node {
 			if trial.Overloaded {
 				return paragraph("Your load overloads this setup, so its queue keeps growing.")
+			}
+			if trial.Objectives.Missed() {
+				return paragraph("At your load, " + trial.Objectives.Tightest().String() + ".")
 			}
 			return paragraph("At your load, " + human.Attainment(*trial.Attainment) + " of the requests are fast enough.")
 		}),
@@ -104,6 +105,22 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 		g.If(style != styleUnknown, r.renderVerdictCaveat(form)),
 		h.Div(h.Class("actions"), r.moreGPUsButton()),
 	}
+}
+
+// renderLatencies shows the objectives of a trial, and the latencies that plain limits bound.
+func renderLatencies(form *checkedForm, trial *study.Point) (nodes []g.Node) {
+	for _, r := range trial.Objectives.Sorted() {
+		value := h.B(g.If(r.Missed(), h.Class(styleBad)), g.Text(r.FormatValue()))
+		nodes = append(nodes, h.Span(h.Title("at your load"), g.Text(r.Label()+" "), value))
+	}
+	if nodes != nil && !form.hasPlainLimits() {
+		return nodes
+	}
+	return append(nodes,
+		h.Span(g.Text(trial.Percentile+":")),
+		renderLatency(trial, "TTFT", trial.TTFTMs, form.plainLimit(ttftField)),
+		renderLatency(trial, "TPOT", trial.TPOTMs, form.plainLimit(tpotField)),
+	)
 }
 
 // renderThroughput shows the rate and the price of output tokens at the user's load and at the capacity. It omits the

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,8 +11,10 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // These factors set where the axes end. Each axis has a reference value: the SLO's limit for latency, the fraction of
@@ -71,7 +74,7 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 	}
 
 	note := "The curves even out the noise between runs."
-	if form.get(ttftField) != "" && form.get(tpotField) != "" {
+	if form.plainLimit(ttftField) != "" && form.plainLimit(tpotField) != "" {
 		note = "A request must meet both times, so the capacity can end while TTFT and TPOT are each below their line. " + note
 	}
 
@@ -84,17 +87,16 @@ func renderCharts(form *checkedForm, setups []*setupResult) g.Node {
 			legend(h.I(h.Class("slower")), "servers "+slowerLabel+", and their capacity")),
 		h.Div(
 			h.Class("plots"),
-			charts.attainmentChart(),
+			g.Iff(form.hasPlainLimits(), charts.attainmentChart),
 			charts.costChart(),
-			charts.latencyChart("Time to first token", ttftMetric, ttftField),
-			charts.latencyChart("Time per output token", tpotMetric, tpotField),
+			charts.latencyCharts(),
 		),
 		hint(note))
 }
 
-// renderChart draws a plot. slo labels the SLO's line, and is placed beside the title, where no curve can cross it.
-func renderChart(p page.Plot, slo string, notes ...g.Node) g.Node {
-	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label), page.Paragraph("target", slo), g.Group(notes))
+// renderChart draws a plot. sloLabel labels the SLO's line, and is placed beside the title, where no curve can cross it.
+func renderChart(p page.Plot, sloLabel string, notes ...g.Node) g.Node {
+	return page.HTMLPlot(p, 440, 190, page.Paragraph("axis", p.X.Label), page.Paragraph("target", sloLabel), g.Group(notes))
 }
 
 // plotAgainstLoad returns the plot of a metric, without its y axis, and the values at the user's load.
@@ -124,7 +126,11 @@ func (c loadCharts) plotAgainstLoad(key, title string, metric trialMetric) (plot
 
 func (c loadCharts) attainmentChart() g.Node {
 	const margin = 0.04 // a fraction of the axis, so that a line along 100 % is not clipped
-	plot, atLoad := c.plotAgainstLoad("attainment", "Requests within the SLO", attainmentMetric)
+	title := "Requests within the SLO"
+	if c.setups[0].trialAtUserLoad().Objectives != nil {
+		title = "Requests within their limits"
+	}
+	plot, atLoad := c.plotAgainstLoad("attainment", title, attainmentMetric)
 	target := toNumber(c.get(attainField)) / 100
 
 	var notes g.Group
@@ -153,10 +159,31 @@ func (c loadCharts) attainmentChart() g.Node {
 	return renderChart(plot, "SLO "+human.Percent(target), notes)
 }
 
-func (c loadCharts) latencyChart(title string, metric trialMetric, limitField formField) g.Node {
-	plot, atLoad := c.plotAgainstLoad(limitField.name, title+", "+c.setups[0].trialAtUserLoad().Percentile, metric)
+// latencyCharts plots each objective, and then TTFT and TPOT unless only objectives limit them.
+func (c loadCharts) latencyCharts() (charts g.Group) {
+	var objectives metrics.ObjectiveResults
+	for _, setup := range c.setups {
+		objectives = slo.Worst(objectives, setup.trialAtUserLoad().Objectives)
+	}
+	for i, o := range objectives {
+		charts = append(charts, c.latencyChart(fmt.Sprint("objective-", i+1), o.Label(), objectiveMetric(o), o.LimitMs))
+	}
+
+	addPlain := func(title string, metric trialMetric, limit formField) {
+		if c.plainLimit(limit) == c.get(limit) {
+			title += ", " + c.setups[0].trialAtUserLoad().Percentile
+			charts = append(charts, c.latencyChart(limit.name, title, metric, toNumber(c.get(limit))))
+		}
+	}
+	addPlain("Time to first token", ttftMetric, ttftField)
+	addPlain("Time per output token", tpotMetric, tpotField)
+	return charts
+}
+
+// latencyChart plots a latency. limitMs is 0 if it has no limit.
+func (c loadCharts) latencyChart(key, title string, metric trialMetric, limitMs float64) g.Node {
+	plot, atLoad := c.plotAgainstLoad(key, title, metric)
 	plot.Y.Unit = "ms"
-	limitMs := toNumber(c.get(limitField))
 
 	// Without a limit, scale the axis to the marked trials: a latency far beyond the capacity
 	// would dwarf those that matter.

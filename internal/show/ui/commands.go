@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/models/hub"
@@ -74,6 +73,9 @@ func (cf *checkedForm) withSetup(cmd command, setupLetter string, fields []formF
 			if cf.needsRebuilding() && keys.Within(setting.Key, "trace") { // see [checkedForm.withRebuildArgs]
 				continue
 			}
+			if objectivesIn(setting) != nil && !cf.isBatch() { // see [checkedForm.sloTargets]
+				continue
+			}
 
 			// A field overrides the file, unless the field is empty, or is required and still has its example value.
 			f, hasField := cf.fieldForKey(setupLetter, setting.Key)
@@ -118,13 +120,7 @@ func (cf *checkedForm) withTraffic(cmd command, setupLetter string) command {
 		cmd = cmd.withArgs("--arrival=gamma").withArgs(cf.argsFor(burstsField)...)
 	}
 
-	var bounds []string
-	for _, f := range []formField{ttftField, tpotField} {
-		if ms := cf.get(f); ms != "" {
-			bounds = append(bounds, f.name+"<="+ms+"ms")
-		}
-	}
-	return cmd.withArgs("--slo=" + strings.Join(bounds, ",")).withArgs(cf.argsFor(attainField)...)
+	return cmd.withArgs("--slo=" + cf.sloTargets(setupLetter)).withArgs(cf.argsFor(attainField)...)
 }
 
 // sweepCommand returns the command that gives all metrics of a setup. It simulates the user's load and searches for the

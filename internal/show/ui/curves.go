@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // trialMetric is a metric of a trial that more load makes worse.
@@ -22,6 +23,13 @@ var (
 	ttftMetric       = trialMetric{func(p study.Point) *float64 { return p.TTFTMs }, 1}
 	tpotMetric       = trialMetric{func(p study.Point) *float64 { return p.TPOTMs }, 1}
 )
+
+func objectiveMetric(o metrics.ObjectiveResult) trialMetric {
+	valueAt := func(p study.Point) *float64 {
+		return optional.Or(p.Objectives.Find(o), metrics.ObjectiveResult{}).ValueMs
+	}
+	return trialMetric{valueAt: valueAt, worseSign: 1}
+}
 
 // colourIndex returns the number of the setup's colour in the charts, counted from 1.
 func (r *setupResult) colourIndex() int { return slices.Index(allSetupLetters, r.letter) + 1 }

@@ -107,9 +107,10 @@ func (r formRenderer) trafficSection() g.Node {
 
 func (r formRenderer) sloSection() g.Node {
 	return section("Speed target (SLO)",
-		r.fieldGrid([]formField{ttftField, tpotField, deadlineField}, ""),
+		r.fieldGrid(append(sloFields(), deadlineField), ""),
 		r.control(attainField, ""),
-		h.Div(r.visibilityAttrs(tpotField), hint("For example, 50 ms per token are 20 tokens a second.")))
+		h.Div(r.visibilityAttrs(tpotField), hint(
+			"For example, 50 ms per token are 20 tokens a second. The share applies to the limits for each request, and to failures.")))
 }
 
 // visibilityAttrs returns the attributes that tell the browser's script when to show a field: for which kinds of load,

@@ -101,7 +101,7 @@ func (v formValues) trafficFields() []formField {
 	if v.loadKind() == byRate {
 		fields = append(fields, burstsField)
 	}
-	return append(fields, ttftField, tpotField, attainField)
+	return slices.Concat(fields, sloFields(), []formField{attainField})
 }
 
 // fieldsOf returns the fields that affect a setup: the traffic fields, the model, and the setup's own fields.
@@ -288,11 +288,12 @@ func (cf *checkedForm) checkTraffic() *commandError {
 		}
 	}
 
+	lacksSLO := func(setupLetter string) bool { return cf.sloTargets(setupLetter) == "" }
 	switch {
 	case cf.loadKind() == byScale && !cf.hasLog():
 		return missingInputError(loadKindField.name,
 			"The load is counted in multiples of a log. Drop that log, or count the load in another way.")
-	case !cf.isBatch() && cf.get(ttftField) == "" && cf.get(tpotField) == "":
+	case !cf.isBatch() && slices.ContainsFunc(cf.setupLetters(), lacksSLO):
 		return fieldError(ttftField.name, "Give a time for the first token, for each further token, or for both.")
 	case cf.systemPromptPercent() > 0 && cf.systemPromptPercent()+toNumber(cf.get(cachedField)) >= 100:
 		return fieldError(prefixField.name,
@@ -308,7 +309,7 @@ func (cf *checkedForm) checkTraffic() *commandError {
 // its error would quote the whole value.
 func (cf *checkedForm) checkLoadAndSLO() *commandError {
 	load := cf.loadField()
-	for _, f := range []formField{load, ttftField, tpotField, deadlineField} {
+	for _, f := range []formField{load, ttftField, tpotField, itlField, deadlineField} {
 		if cf.get(f) != "" && toNumber(cf.get(f)) == 0 {
 			return fieldError(f.name, "%s must be above 0.", f.quotedLabel())
 		}

@@ -112,14 +112,17 @@ func (s *Server) importConfig(form formValues, setupLetter string, file upload) 
 		// arrival.concurrency already implies this.
 		case keys.Within(setting.Key, "sla"):
 			// The file's SLO replaces the form's, including a limit that the file leaves out.
-			form.set(ttftField, "")
-			form.set(tpotField, "")
+			for _, row := range sloRows {
+				form.set(row.limit, "")
+				form.set(row.statistic, row.statistic.example)
+			}
 			remaining = append(remaining, setting)
 		default:
 			remaining = append(remaining, setting)
 		}
 	}
 
+	remaining = form.importObjectives(remaining)
 	file.settings = remaining
 	s.applySettings(form, setupLetter, file)
 

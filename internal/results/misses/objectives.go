@@ -1,0 +1,125 @@
+package misses
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// addToObjectives counts a completed row by the summary's rules: its TTFT if the first token falls inside the window,
+// and its other latencies if its end does.
+func addToObjectives(tally *metrics.ObjectiveTally, row *metrics.Row, window *metrics.Measurement) {
+	ttftMs := math.NaN()
+	if window.Contains(row.FirstMs) {
+		ttftMs = row.TTFTMs()
+	}
+
+	if window.Contains(row.EndMs) {
+		tally.AddTimes(row.Class, ttftMs, row.TPOTMs(), row.E2EMs(), row.OutputTokens)
+	} else if !math.IsNaN(ttftMs) {
+		tally.AddTimes(row.Class, ttftMs, math.NaN(), math.NaN(), 0)
+	}
+}
+
+// restateObjectives replaces the summary's objectives by those of the target. tally has the completed calls. A folder
+// keeps no single gaps, so their stored results or percentiles decide.
+func (r *Run) restateObjectives(tally *metrics.ObjectiveTally) {
+	s := &r.Summary
+	if r.Target.OwnTargets() == nil || s.PerClass == nil {
+		tally.AddLost("", r.measurement().Lost)
+	} else {
+		for _, class := range s.PerClass {
+			tally.AddLost(class.Name, class.Measured.Lost)
+		}
+	}
+
+	results := tally.Results()
+	for i, result := range results {
+		if result.LimitsGaps() && result.BudgetUsed == nil {
+			results[i] = optional.Or(s.Objectives.Find(result), s.Latencies.Check(result.Objective, 0))
+		}
+	}
+	s.Objectives = results
+}
+
+// markSlowSamples makes misses of the calls behind the tightest objective, so that their causes are sought. An
+// objective that holds is examined only if no call missed otherwise.
+func (r *Run) markSlowSamples() {
+	o := r.Summary.Objectives.Tightest()
+	if o == nil || o.BudgetUsed == nil {
+		return
+	}
+	if !o.Missed() && (o.LimitsGaps() || r.AnyMissed() || r.Target.BoundsTasks()) {
+		return
+	}
+
+	bound := boundOf(o.Objective)
+	limits := r.Target.Limits(o.Class)
+	*[numBounds]**float64{&limits.TTFTMs, &limits.ITLMs, &limits.E2EMs}[bound] = &o.LimitMs
+
+	window := r.measurement()
+	calls := lists.Filter(r.calls, func(c *Call) bool {
+		isInClass := o.LimitsGaps() || r.Target.OwnTargets() == nil || c.class == o.Class
+		return c.isMeasured && isInClass && !math.IsNaN(c.sampleMs(bound, &window))
+	})
+	slices.SortStableFunc(calls, func(a, b *Call) int {
+		return cmp.Compare(b.sampleMs(bound, &window), a.sampleMs(bound, &window))
+	})
+
+	// No row says which request had a long gap, so at least the tenth with the highest TPOT stands in.
+	for i, c := range calls {
+		if c.sampleMs(bound, &window) > o.LimitMs || (o.LimitsGaps() && 10*i < len(calls)) {
+			c.isOnlySlowSample = !c.missesSLO()
+			c.missedBounds[bound] = true
+			c.slo = &limits
+			r.examined = o
+		}
+	}
+}
+
+func boundOf(o metrics.Objective) latencyBound {
+	switch o.Metric {
+	case "ttft":
+		return boundTTFT
+	case "e2e":
+		return boundE2E
+	}
+	return boundTPOT
+}
+
+// sampleMs returns a latency of a measured call, or NaN if it is no sample.
+func (c *Call) sampleMs(b latencyBound, window *metrics.Measurement) float64 {
+	switch {
+	case b == boundTTFT && c.hasFirstToken && window.Contains(c.firstTokenMs):
+		return c.ttftMs()
+	case b == boundTPOT && c.hasFirstToken && c.hasLastToken && c.Output > 1:
+		return c.tpotMs()
+	case b == boundE2E && c.hasLastToken:
+		return c.endMs - c.arrivalMs
+	}
+	return math.NaN()
+}
+
+func (r *Run) examinesGaps() bool { return r.examined != nil && r.examined.LimitsGaps() }
+
+// missPredicate says what the misses have in common, to follow "12 of 600 requests".
+func (r *Run) missPredicate() string {
+	if r.examined == nil {
+		return "missed the SLO"
+	}
+
+	o := r.examined
+	text := "exceeded " + human.Bound(o.LimitMs) + " of " + boundNames[boundOf(o.Objective)] + human.InClass(o.Class)
+	if o.LimitsGaps() {
+		text = "had the longest gaps on average"
+	}
+	if n := r.countCalls(); n.numMissed > n.numOnlySlow {
+		text += " or missed the SLO in another way"
+	}
+	return text
+}

@@ -1,0 +1,148 @@
+package studypage
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// This file words the results under an SLO with objectives, where the attainment is only a part of the verdict.
+
+// describeObjectives lists the values of objectives, followed by the attainment if it says anything.
+func describeObjectives(results metrics.ObjectiveResults, attainment *float64, t *study.Target) string {
+	text := slo.Values(results...)
+	switch {
+	case !t.SLA.OnlyObjectives():
+		text += "; " + page.FormatAttainment(attainment) + " within the plain limits"
+	case page.OrNaN(attainment) < 1:
+		text += "; " + page.FormatAttainment(attainment) + " served in full"
+	}
+	return text
+}
+
+// fleetObjectives is [describeObjectives] for a fleet.
+func fleetObjectives(f *study.Fleet, t *study.Target) string {
+	attainment, _ := f.Deciding(t)
+	text := describeObjectives(f.Objectives, attainment, t)
+	if t.WindowMs != nil && f.WorstWindow != nil {
+		text += " (worst window)"
+	}
+	return text
+}
+
+// describeResult says how a fleet did. Without objectives, that is its attainment between two phrases.
+func describeResult(f *study.Fleet, t *study.Target, before, after string) string {
+	if f.Objectives != nil {
+		return fleetObjectives(f, t)
+	}
+	return before + decidingAttainment(f, t) + after
+}
+
+// objectiveTiles shows the objectives, and the attainment if the SLO has plain limits too.
+func objectiveTiles(results metrics.ObjectiveResults, attainment float64, t *study.Target) []page.Tile {
+	tiles := page.ObjectiveTiles(results)
+	if !t.SLA.OnlyObjectives() {
+		tiles = append(tiles, page.PlainLimitsTile(attainment, t.Reaches(attainment)))
+	}
+	return tiles
+}
+
+// distinctObjectives returns the first result under each label.
+func distinctObjectives(results metrics.ObjectiveResults) (distinct metrics.ObjectiveResults) {
+	for _, r := range results {
+		if !slices.ContainsFunc(distinct, func(other metrics.ObjectiveResult) bool { return other.Label() == r.Label() }) {
+			distinct = append(distinct, r)
+		}
+	}
+	return distinct
+}
+
+// sloColumns returns the columns by which trials meet the target: one for each objective, and the attainment with the
+// latencies at its percentile. Under objectives alone, the attainment appears only if requests failed.
+func sloColumns(target *study.Target, records []study.Record) (columns []trialColumn) {
+	var results metrics.ObjectiveResults
+	for _, r := range records {
+		results = append(results, r.Objectives()...)
+	}
+	for _, r := range distinctObjectives(results) {
+		columns = append(columns, trialColumn{r.Label(), r.Label(), human.Duration})
+	}
+
+	attainment := attainmentColumn(target, records)
+	if target.SLA.OnlyObjectives() {
+		attainment.name = "served"
+		if slices.ContainsFunc(records, func(r study.Record) bool { return r.Number(attainment.key) < 1 }) {
+			columns = append(columns, attainment)
+		}
+		return columns
+	}
+
+	columns = append(columns, attainment)
+	for _, latency := range []string{"ttft", "tpot"} {
+		if !slices.ContainsFunc(results, func(r metrics.ObjectiveResult) bool { return r.Metric == latency }) {
+			name := target.Percentile() + " " + strings.ToUpper(latency)
+			columns = append(columns, trialColumn{target.FigureOf(latency), name, human.Duration})
+		}
+	}
+	return columns
+}
+
+// recordScore is [slo.Score] for a trial, on the scale of the default attainment.
+func recordScore(r study.Record) float64 {
+	return slo.Score(r.Number("attainment"), r.Objectives(), new(metrics.SLA).Share())
+}
+
+// attachObjectives gives the records of results.csv the objectives of the rows in sweep.json.
+func attachObjectives(records []study.Record, rows []byte) {
+	resultsByDigest := map[string]metrics.ObjectiveResults{}
+	for _, row := range gjson.ParseBytes(rows).Array() {
+		var results metrics.ObjectiveResults
+		if json.Unmarshal([]byte(row.Get(summarykey.Objectives).Raw), &results) == nil {
+			resultsByDigest[row.Get("digest").Str] = results
+		}
+	}
+	for _, r := range records {
+		r.SetObjectives(resultsByDigest[r["digest"]])
+	}
+}
+
+// objectivePlots draws each objective against the load and its limit.
+func (c *loadChart) objectivePlots() (plots []page.Plot) {
+	var results metrics.ObjectiveResults
+	for _, s := range c.series {
+		for _, p := range s.points {
+			results = append(results, p.objectives...)
+		}
+	}
+
+	for i, o := range distinctObjectives(results.Sorted()) {
+		valueMs := func(p loadPoint) float64 {
+			for _, r := range p.objectives {
+				if r.Label() == o.Label() {
+					return page.OrNaN(r.ValueMs)
+				}
+			}
+			return math.NaN()
+		}
+
+		key := o.Statistic + "_" + o.Metric
+		if o.Class != "" { // the name of a class may not suit a file
+			key += fmt.Sprint("-", i+1)
+		}
+		if plot := c.plot(key, o.Label(), valueMs, &o.LimitMs); plot.Series != nil {
+			plots = append(plots, plot)
+		}
+	}
+	return plots
+}

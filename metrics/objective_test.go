@@ -1,0 +1,219 @@
+package metrics
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func slaWith(objectives ...Objective) *SLA { return &SLA{Objectives: &objectives} }
+
+// answer is a request whose tokens follow each other after the given waits. It fails if it has none.
+type answer struct {
+	class     string
+	arrivalMs float64
+	waitsMs   []float64
+}
+
+func repeated(n int, waitsMs ...float64) []answer {
+	return slices.Repeat([]answer{{waitsMs: waitsMs}}, n)
+}
+
+// countAnswers returns the summary of a closed loop, and the results of an [ObjectiveTally] that saw the same run.
+func countAnswers(t *testing.T, sla *SLA, answers []answer) (*Summary, ObjectiveResults) {
+	counter := ObjectiveTally{SLA: sla, Percentiles: true}
+	setup := Setup{Buckets: []string{"default"}, SLA: sla, ClosedLoop: true, Classes: map[string]int{}}
+	setup.OnGaps = func(gapsMs, _ []float64, weight int64) { counter.AddGaps(gapsMs, weight) }
+	for _, a := range answers {
+		setup.Classes[a.class]++
+	}
+	tally := NewTally(setup)
+	defer tally.Close()
+
+	var gaps Gaps
+	for _, a := range answers {
+		var tokensMs []float64
+		status, reason := Failed, ServerError
+		atMs := a.arrivalMs
+		for _, waitMs := range a.waitsMs {
+			atMs += waitMs
+			tokensMs = append(tokensMs, atMs)
+			status, reason = Completed, ""
+		}
+
+		var r Row
+		r.reset(Label{Class: a.class}, a.arrivalMs, 8, int32(len(tokensMs)))
+		r.Bucket, r.Instance = 0, 0
+		r.EndAt(status, reason, atMs, tokensMs, &gaps, false)
+		expect.NoError(t, tally.Add(&r))
+		counter.Add(&r)
+	}
+
+	s, err := tally.Summary(Run{InTrace: int64(len(answers)), Uses: []Use{{Gaps: &gaps}}})
+	expect.NoError(t, err)
+	s.Load = &Load{PeakTasks: new(2)}
+	tally.DescribeStart(s)
+	s.Load = nil
+	return s, counter.Results()
+}
+
+func TestAVerdictTurnsExactlyAtTheSummarysFigure(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		var answers []answer
+		for _, waitsMs := range rapid.SliceOfN(rapid.SliceOfN(rapid.Float64Range(1, 900), 2, 5), 1, 150).Draw(rt, "waits") {
+			answers = append(answers, answer{waitsMs: waitsMs})
+		}
+		o := Objective{
+			Metric:    rapid.SampledFrom([]string{"ttft", "tpot", "e2e", "itl"}).Draw(rt, "metric"),
+			Statistic: rapid.SampledFrom([]string{"mean", "median", "p90", "p99", "max"}).Draw(rt, "statistic"),
+		}
+		plain, _ := countAnswers(t, nil, answers)
+		l := plain.Latencies
+		d := map[string]Distribution{"ttft": l.TTFT, "tpot": l.TPOT, "e2e": l.E2E, "itl": l.ITL}[o.Metric]
+		figureMs := map[string]float64{"mean": d.Mean, "median": d.Median, "p90": d.P90, "p99": d.P99, "max": d.Max}[o.Statistic]
+
+		for _, factor := range []float64{1 - 1e-7, 1, 1 + 1e-7} {
+			o.LimitMs = figureMs * factor
+			s, counted := countAnswers(t, slaWith(o), answers)
+
+			if s.Objectives.Missed() != (factor < 1) || *s.Objectives[0].ValueMs != figureMs {
+				rt.Fatalf("the summary has %v at a figure of %v", s.Objectives, figureMs)
+			}
+			if stored := l.Check(o, 0); stored.BudgetUsed == nil || stored.Missed() != (factor < 1) {
+				rt.Fatalf("the stored percentiles give %v", stored)
+			}
+			if (factor != 1 && counted.Missed() != (factor < 1)) || math.Abs(*counted[0].ValueMs/figureMs-1) > 0.001 {
+				rt.Fatalf("the counter has %v at a figure of %v", counted, figureMs)
+			}
+		}
+	})
+}
+
+func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		objective Objective
+		answers   []answer
+		text      string
+		used      float64
+	}{
+		{name: "lost requests exceed a percentile", objective: Objective{"ttft", "p90", 20},
+			answers: slices.Concat(repeated(8, 10), repeated(2)), text: "is over 20 ms (20 % of the requests", used: 2 / 1.5},
+		{name: "they move its rank", objective: Objective{"ttft", "median", 20},
+			answers: slices.Concat(repeated(2, 10), repeated(1, 15), repeated(2)), text: "is 15.0 ms", used: 2 / 2.5},
+		{name: "a mean leaves them out", objective: Objective{"ttft", "mean", 20},
+			answers: slices.Concat(repeated(8, 10), repeated(2)), text: "is 10.0 ms", used: 0.5},
+		{name: "a median skips gaps of zero", objective: Objective{"itl", "median", 20},
+			answers: repeated(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 3 / 1.5},
+		{name: "so does a mean", objective: Objective{"itl", "mean", 20},
+			answers: repeated(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 1.5},
+		{name: "one token meets TPOT", objective: Objective{"tpot", "p90", 20},
+			answers: slices.Concat(repeated(99, 50), repeated(1)), text: "is within 20 ms"},
+		{name: "one token meets ITL", objective: Objective{"itl", "max", 20}, answers: repeated(9, 50), text: "is within 20 ms"},
+		{name: "an answer in one chunk has no gap", objective: Objective{"itl", "max", 20},
+			answers: repeated(9, 50, 0), text: "is not measured", used: -1},
+		{name: "a narrow miss is not rounded away", objective: Objective{"e2e", "max", 20},
+			answers: repeated(1, 20.001), text: "is just over 20 ms", used: 2},
+	} {
+		s, counted := countAnswers(t, slaWith(c.objective), c.answers)
+
+		for _, results := range []ObjectiveResults{s.Objectives, counted} {
+			expect.Says(t, c.name, results, c.text)
+			expect.Near(t, c.name, optional.Or(results[0].BudgetUsed, -1), c.used)
+		}
+	}
+}
+
+func TestClassesWithTheirOwnSLOHaveTheirOwnBudgets(t *testing.T) {
+	sla := slaWith(Objective{"ttft", "median", 20})
+	answers := append(repeated(9, 10),
+		answer{class: "chat", waitsMs: []float64{30}},
+		answer{class: "batch", waitsMs: []float64{90}})
+	pooled, _ := countAnswers(t, sla, answers)
+
+	sla.Classes = &[]ClassSLA{{Name: "batch", Objectives: &[]Objective{{"e2e", "mean", 100}}}}
+	apart, counted := countAnswers(t, sla, answers)
+
+	expect.Equal(t, "one SLO", pooled.Objectives.String(), "median TTFT is 10.0 ms (limit 20 ms)")
+	expect.Says(t, "own SLOs", apart.Objectives, "median TTFT of chat is 30.0 ms (limit 20 ms), mean E2E of batch is 90.0 ms")
+	expect.Equal(t, "the counter", counted.String(), apart.Objectives.String())
+}
+
+func TestStoredPercentilesDecideOnlyWhatTheyBracket(t *testing.T) {
+	l := Latencies{ITL: Distribution{N: 1000, Min: 1, Median: 5, P75: 6, P90: 7, P95: 10, P99: 20, Max: 90}}
+	for limitMs, want := range map[float64]string{9: "over 9 ms", 15: "not measured", 20: "within 20 ms"} {
+		expect.Equal(t, limitMs, l.Check(Objective{"itl", "p98", limitMs}, 0).FormatValue(), want)
+	}
+}
+
+func TestAPassOnTooFewSamplesIsMetSoFar(t *testing.T) {
+	for _, c := range []struct {
+		sla      *SLA
+		requests int
+		want     string
+	}{
+		{sla: slaWith(Objective{"ttft", "p99", 20}), requests: 99, want: "A p99 needs at least 100 requests, and this run has 99."},
+		{sla: slaWith(Objective{"ttft", "p99", 20}), requests: 100, want: "The SLO is met: p99"},
+		{sla: slaWith(Objective{"ttft", "max", 20}, Objective{"ttft", "mean", 20}), requests: 1, want: "The SLO is met: mean"},
+		{sla: &SLA{TTFTMs: new(20.0), Attain: new(0.9)}, requests: 9, want: "The SLO is met so far: "},
+		{sla: &SLA{TTFTMs: new(20.0), Attain: new(0.9)}, requests: 10, want: "The SLO is met: "},
+		{sla: &SLA{TTFTMs: new(20.0), Attain: new(1.0)}, requests: 1, want: "The SLO is met: "},
+	} {
+		s, _ := countAnswers(t, c.sla, repeated(c.requests, 10))
+		s.Meets = new(true)
+
+		expect.Says(t, c.sla, s.Headline(), c.want)
+	}
+}
+
+func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
+	// An hour has a request every 5 s, and two at its start. Those in a range of indexes are slow.
+	hour := func(slowFrom, slowTo int) (answers []answer) {
+		for i := range 721 {
+			a := answer{arrivalMs: float64(5000 * max(0, i-1)), waitsMs: []float64{10, 10}}
+			if i >= slowFrom && i < slowTo {
+				a.waitsMs = []float64{60, 60}
+			}
+			answers = append(answers, a)
+		}
+		return answers
+	}
+
+	for _, metric := range []string{"ttft", "itl"} {
+		for _, c := range []struct {
+			statistic        string
+			slowFrom, slowTo int
+			peak, start      bool
+		}{
+			{statistic: "p90", slowFrom: 200, slowTo: 260, peak: true},
+			{statistic: "mean", slowFrom: 200, slowTo: 260, peak: true},
+			{statistic: "p90", slowFrom: 200, slowTo: 220},
+			{statistic: "max", slowTo: 2, start: true},
+			{statistic: "max", slowTo: 3},
+		} {
+			s, _ := countAnswers(t, slaWith(Objective{metric, c.statistic, 20}), hour(c.slowFrom, c.slowTo))
+
+			got := []bool{s.Findings.Has("peak_missed"), s.Findings.Has("common_start")}
+			expect.Equal(t, fmt.Sprint(metric, c), got, []bool{c.peak, c.start})
+		}
+	}
+}
+
+func TestInvalidObjectivesAreRefused(t *testing.T) {
+	for want, sla := range map[string]*SLA{
+		"objectives.0.metric":    slaWith(Objective{"queue", "p95", 1}),
+		"objectives.0.statistic": slaWith(Objective{"ttft", "p101", 1}),
+		"objectives.0.limit_ms":  slaWith(Objective{"ttft", "p95", 0}),
+		"objectives.1.statistic": slaWith(Objective{"ttft", "p50", 1}, Objective{"ttft", "median", 2}),
+		"sets no limit":          slaWith(),
+		"counted together":       {Classes: &[]ClassSLA{{Name: "chat", Objectives: &[]Objective{{"itl", "p99", 1}}}}},
+	} {
+		expect.Says(t, sla, sla.Validate(), want)
+	}
+}
