@@ -287,7 +287,7 @@ func TestARunWithoutMissesNamesNoCauseAndNoClass(t *testing.T) {
 
 	r.Summary.PerClass[1].Measured.Lost = 1
 	name, lowest := r.lowestClass()
-	expect.Same(t, "the second class lost a call", fmt.Sprint(name, lowest), "b{2 1 1}")
+	expect.Same(t, "the second class lost a call", fmt.Sprint(name, lowest), "b{2 1 1 0}")
 	r.Summary.Measured = metrics.Measurement{Calls: 3, Lost: 1}
 	x = r.Explain(r.Misses())
 	expect.Same(t, "its attainment", *x.Lowest, 0.5)

@@ -95,7 +95,7 @@ func TestALogsRowIsJudgedByTheTimesThatItHas(t *testing.T) {
 	}
 	r, err := Read(stored(t, rundir.Info{}, metrics.Summary{}, row(none, none)), target)
 	expect.NoError(t, err)
-	expect.Same(t, "a simulation knows all times", fmt.Sprint(r.countCalls(), r.Unjudged()), "{1 1 0} 0")
+	expect.Same(t, "a simulation knows all times", fmt.Sprint(r.countCalls(), r.Unjudged()), "{1 1 0 0} 0")
 }
 
 func TestAnOlderTimedRunDidNotLoseTheCallsThatItsEndKeptBack(t *testing.T) {

@@ -38,7 +38,7 @@ func TestTheFirstScreenAnswers(t *testing.T) {
 	large := onH100(t, "large", loose, "cluster.num_instances=4")
 	chosen := onH100(t, "chosen", loose, "sla.attain=0.99")
 	for _, c := range []struct{ dirs, want []string }{
-		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. It requires 99 %. good", "$8.00 an hour", "SLO 100 s"}},
+		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met so far: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. An attainment of 99 % needs at least 100 requests, and this run has 40. good", "$8.00 an hour", "SLO 100 s"}},
 		{[]string{missed}, []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
 		{[]string{simulate(t, "plain", "sessions.yaml")}, []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"}},
 		{[]string{large, met}, []string{"met against large", "With 2 instances instead of 4, ", "the price of an hour falls by 50 %", "$16.00 → $8.00 an hour", "differ in instances", "$16.00"}},
@@ -251,7 +251,7 @@ func TestAComparisonHasOnePercentileAndFoldsTheRest(t *testing.T) {
 	wantAll(t, folded, "90th percentile of the time to first token")
 
 	before, _, _ := strings.Cut(htmlOf(t, two), `<section id="time">`)
-	wantAll(t, before, "Where the time goes", "It requires 99\u00a0%")
+	wantAll(t, before, "Where the time goes", "An attainment of 99\u00a0%")
 	wantNone(t, before, `class="folded"`)
 }
 

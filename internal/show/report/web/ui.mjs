@@ -400,11 +400,15 @@ await step('agents and a sheet without times get a verdict', async () => {
   }
 })
 
-await step('users who pause, a system prompt and a router', async () => {
-  await visit('model=llama-3.1-8b&a.tp=1&output=20&ttft_statistic=p95&tpot=&itl=5')
-  await says('#commands', /p95_ttft<=2000ms,p99_itl<=5ms/)
-  await says('#result-a', /Misses the SLO.*p99 ITL is .* \(limit 5 ms\)/s)
+await step('an SLO on statistics', async () => {
+  await visit('model=llama-3.1-8b&a.tp=1&output=20&load=8&ttft_statistic=p95&tpot=&itl=20')
+  await says('#commands', /p95_ttft<=2000ms,p99_itl<=20ms/)
+  await says('#result-a', /Misses the SLO.*p99 ITL is .* \(limit 20 ms\)/s)
+  await idle()
+  await says('#charts', /p99 ITL/)
+})
 
+await step('users who pause, a system prompt and a router', async () => {
   await visit('input=6k&prefix=4,200&ttft=2s')
   assert(await field('a.router').isHidden() && await field('pause').isHidden())
   await field('a.instances').fill('3')
