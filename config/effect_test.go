@@ -101,6 +101,7 @@ var probeHints = map[string]string{
 	"engine.sglang.max_mamba_cache_size":                             "10|" + hybrid + "qwen3.5-9b",
 	"engine.sglang.mamba_track_interval":                             "64|" + hybrid + "qwen3.5-9b trace.path=testdata/two-turns.jsonl",
 	"latency.mamba_ssm_cache_dtype":                                  "bfloat16|" + hybrid + "qwen3.5-9b",
+	"arrival.from_s":                                                 "1|trace.path=../examples/gateway.csv limits.requests=20",
 	"latency.image_ms":                                               "1|" + images,
 	"latency.mm_encoder_tp_mode":                                     "data|" + images + " engine.tensor_parallel_size=2",
 	"latency.mm_feature_transport":                                   "cuda_ipc|" + images + " engine.backend=sglang",

@@ -87,6 +87,10 @@ func readSources(sources Sources) (*Config, error) {
 		}
 	}
 
+	if sources.Served {
+		cfg.dropWorkload()
+	}
+
 	// Only the file's paths are relative to the file, so they are resolved before any argument is applied.
 	cfg.anchorPaths(func(key string) string {
 		origin, _ := cfg.keyTracker.Origin(key)

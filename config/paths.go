@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 type pathSetting struct {
@@ -108,8 +109,9 @@ func relativeTo(dir, path string) string {
 
 // portableJSON returns the configuration for run.json. Paths are relative to the run folder, and
 // output.dir is unset so that repeating the run overwrites nothing.
-func (c *Config) portableJSON() (json.RawMessage, error) {
+func (c *Config) portableJSON(locatedStart *setting.Start) (json.RawMessage, error) {
 	stored := keys.Copy(*c)
+	stored.Arrival.FromS = locatedStart
 	stored.Policy = parameter.Fill(parameter.Section(c.policies().usedKeys()), c.Policy)
 	for i, path := range stored.Trace.Path {
 		stored.Trace.Path[i] = traffic.RedactURL(path)

@@ -102,7 +102,7 @@ func (c *Config) fillRunInfo(plan *run.Plan, tool rundir.Tool) (err error) {
 	if err != nil {
 		return err
 	}
-	plan.Info.Config, err = c.portableJSON()
+	plan.Info.Config, err = c.portableJSON(plan.Arrival.FromS)
 	return err
 }
 

@@ -210,6 +210,8 @@ func typeName(k *keys.Key) string {
 		return "like " + k.Like
 	case k.Word() != "":
 		return "list, " + k.Word()
+	case k.Type == reflect.TypeFor[*setting.Start]():
+		return "number, " + string(setting.Peak)
 	case values != nil:
 		return strings.Join(values, ", ")
 	}

@@ -71,6 +71,9 @@ func keySchema(key *keys.Key) *jsonSchema {
 		}
 	case key.Type == reflect.TypeFor[setting.Size]():
 		schema.Type = []string{"integer", "string"}
+	case valueType == reflect.TypeFor[setting.Start]():
+		schema.Type = []string{"number", "string", "null"}
+		schema.Pattern = "^" + string(setting.Peak) + "$"
 	case key.Like != "":
 		schema.Ref = schemaRef(key.Like)
 	case setting.UnitOf(key.Path) != nil:

@@ -35,6 +35,23 @@ func PrepareServing(c *Config, o Options) (*Serving, error) {
 	return s, nil
 }
 
+// dropWorkload removes the keys that only a client can apply, so that one file describes both a server and its replay.
+// The limits on requests stay, because the server's summary and its policies use them.
+func (c *Config) dropWorkload() {
+	for _, section := range []string{"trace", "arrival", "limits", "metrics"} {
+		c.unsetKey(section)
+	}
+	if !c.SLA.BoundsTasks() {
+		return
+	}
+
+	c.unsetKey("sla.makespan_ms")
+	c.unsetKey("sla.slowdown")
+	if c.SLA != nil && c.SLA.String() == "" {
+		c.unsetKey("sla")
+	}
+}
+
 // Stepper returns the service as a stepper at time 0. notify receives each call's progress.
 func (s *Serving) Stepper(notify func(simulate.News)) *simulate.Stepper {
 	return s.server.Stepper(notify)

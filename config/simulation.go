@@ -45,9 +45,10 @@ type Options struct {
 	// Otherwise errors quote the end of that output.
 	PolicyLog io.Writer
 
-	predictionDir string                           // the final folder of a replay's prediction, or ""
-	onTask        func(startMs float64, good bool) // see [run.Options]
-	onGaps        func(gapsMs, endsMs []float64, weight int64)
+	predictionDir   string                           // the final folder of a replay's prediction, or ""
+	predictedReplay *rundir.Live                     // set together with predictionDir
+	onTask          func(startMs float64, good bool) // see [run.Options]
+	onGaps          func(gapsMs, endsMs []float64, weight int64)
 }
 
 // Result is the outcome of a run.
@@ -153,6 +154,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	if err == nil && o.predictionDir != "" {
 		cfg.Output.Dir = &o.predictionDir
 		markAsPrediction(plan, s.trace)
+		err = allowForMadeUpPrompts(plan, o.predictedReplay)
 	}
 
 	if err == nil && s.trace == nil {
@@ -161,6 +163,9 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 		s.trace = cfg.checkRebuiltTraffic(s.trace)
 	}
 
+	if err == nil {
+		plan.Arrival.FromS, err = new(plan.Work(s.trace)).LocateStart()
+	}
 	if err == nil {
 		_, cfg.savesRebuiltTrace = s.trace.(*frommetrics.Trace)
 		err = cmp.Or(ctx.Err(), cfg.fillRunInfo(plan, o.Tool), frommetrics.SaveWithRun(s.trace, options.Draft))

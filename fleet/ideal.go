@@ -69,7 +69,7 @@ func (a *Attainment) Row(r *metrics.Row) {
 	a.Overflow = a.Overflow || r.ArrivalMs/a.WindowMs >= MaxWindows
 	if r.Reason != metrics.TimeCap {
 		a.addOutcome(r.Class, r.ArrivalMs,
-			r.Status == metrics.Completed && r.Reason != metrics.ContextClipped && a.SLA.Good(r))
+			r.Status == metrics.Completed && !r.CutShort() && a.SLA.Good(r))
 	}
 	if r.Reason != metrics.TimeCap && !a.Overflow && a.SLA.HasObjectives() {
 		a.objectiveWindows().At(r.ArrivalMs).Add(r)

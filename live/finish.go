@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -186,7 +187,8 @@ func (h *journalHistory) addLine(line []byte, checksumOK bool) bool {
 
 // rebuild feeds the events to a new collector.
 func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
-	collector, plan := newCollector(&h.settings, files, h.plan.Classes), *h.plan
+	plan := *h.plan
+	collector := newCollector(&h.settings, force.Level(plan.Info.Live.Level), files, plan.Classes)
 	defer collector.close()
 	collector.fidelity = plan.Planned
 	collector.tasks.Judge(h.settings.SLA, plan.Alone.Of)
@@ -209,6 +211,7 @@ func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
 			"the journal does not have its end", h.lastMs))
 	}
 	collector.flush()
+	collector.flushUndecided()
 	collector.failures.Gone = slices.DeleteFunc(slices.Clone(h.settings.Targets), func(url string) bool {
 		return !goneByURL[url]
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -41,7 +42,7 @@ func newOutputFolders(o *Options, repetitions int) (*outputFolders, error) {
 	}
 	if later := rundir.Later(f.dir); o.Resume && later != "" {
 		return nil, usererr.New("--resume cannot continue %s, because %s holds a later run", f.dir, later).
-			Remedy("Continue that run with --out %s, or remove its folder.", later)
+			Remedy("Continue that run with --out %s, or remove its folder.", shell.Quote(later))
 	}
 
 	// An earlier run that is not resumed stays as it is until this one is finished; see [outputFolders.replaceOldRun].
@@ -68,7 +69,7 @@ func (f *outputFolders) check(repetitions int, overwrite bool) error {
 		if !overwrite && input.Exists(journalPath(f.repetitionDir(i))) {
 			return usererr.New("the folder %s holds an unfinished replay", f.dir).
 				Remedy("Add --resume to run its incomplete repetitions again, or --overwrite to replace it.").
-				Remedy("To recover what it has measured, run: reprise replay finish %s", f.dir)
+				Remedy("To recover what it has measured, run: reprise replay finish %s", shell.Quote(f.dir))
 		}
 	}
 

@@ -89,6 +89,7 @@ func (l *eventLoop) run(ctx context.Context) error {
 	for {
 		l.step()
 		if l.numOpen == 0 && (l.driver.Drained() || l.err != nil) {
+			l.collector.flushUndecided()
 			l.reportProgress(l.snapshot())
 			return errors.Join(l.err, l.driver.Err())
 		}
@@ -311,6 +312,8 @@ type Progress struct {
 	Failed                  int
 	TokensPerS              float64 // output, since the last report
 	LagMs                   float64 // largest since the last report
+	ElapsedMs               float64 // since the repetition began
+	Recent                  Recent
 }
 
 func (l *eventLoop) snapshot() Progress {

@@ -64,7 +64,7 @@ func (r *Replay) newLoopWith(
 		return nil, err
 	}
 
-	loop.collector = newCollector(s, files, r.classes)
+	loop.collector = newCollector(s, r.guaranteedLevel(), files, r.classes)
 	loop.collector.tasks.DerivedWindow = r.derivesWindow
 	loop.encoder = newEncoder(r.modes, func(ref nodeRef, payload *payload) error {
 		return r.buildCall(loop, ref, payload)

@@ -67,15 +67,21 @@ func (t *Tally) DescribeStart(s *Summary) {
 		start.Attainment = new(float64(laterCalls-(missed-tracker.missedCalls)) / float64(laterCalls))
 	}
 	s.Load.Start = start
+	if s.shortAnswersDecide() {
+		return
+	}
 	if s.Objectives.Missed() {
 		t.blameStartForObjectives(s, start)
 		return
 	}
 
-	// Blame the start if the SLO would be met without it, or if it accounts for at least half of the misses.
+	// Blame the start if the SLO would be met without it, or if it accounts for at least half of the misses and
+	// any later calls do better.
 	minAttainment := t.setup.SLA.Share()
 	passesWithout := start.Attainment != nil && *start.Attainment >= minAttainment
-	if m.Attainment() < minAttainment && (passesWithout || 2*tracker.missedCalls >= missed) {
+	attainmentOfStart := float64(start.Calls-start.Missed) / float64(start.Calls)
+	improvesLater := start.Attainment == nil || *start.Attainment > attainmentOfStart
+	if m.Attainment() < minAttainment && (passesWithout || (improvesLater && 2*tracker.missedCalls >= missed)) {
 		s.Findings.Join(start.Finding())
 	}
 }

@@ -119,6 +119,11 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 			"%d of %s were cut short at the context length, which makes them faster: %s.",
 			n, human.Plural(a.Completed, "output"), longerContextAdvice(isMeasured))
 	}
+	if n := a.numShortAnswers(); n > 0 {
+		findings.Add("short_answers",
+			"The outputs of %d of %s have less than three quarters of the tokens that were asked for, and count as misses: check the server's limits on output and context, or accept any length with --force none.",
+			n, human.Plural(a.Completed, "call"))
+	}
 }
 
 // An instance or bucket counts as idle if the busiest one is busy by these thresholds, and it has less than

@@ -178,6 +178,8 @@ func TestTheCommonStartHoldsTheCallsBeforeItsLastFirstToken(t *testing.T) {
 		{13, 8, ""},
 		{33, 28, "attainment of 90 %"},
 		{20, 18, ""},
+		{5, 2, "attainment of 50 %"},
+		{5, 1, ""}, // half of the misses, but the later requests do no better
 		{3, 1, "no request came later"},
 	} {
 		expect.Says(t, c, told(describe(c.calls, c.good, false).Findings), c.want)

@@ -83,7 +83,7 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		objectives = ""
 	}
 	if claims == nil && objectives == "" {
-		return s.answerWithoutSLO(), nil
+		return s.withPartCaveat(s.answerWithoutSLO()), nil
 	}
 
 	lowest := attainmentClaim{attainment: math.Inf(1)}
@@ -122,12 +122,13 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		attained, required = strings.Join(parts, "; "), ""
 	}
 
+	atPeak := s.peakClause()
 	switch {
 	case s.Meets == nil && objectives != "":
-		sentence = "The run does not show whether the SLO is met: " + attained + "."
+		sentence = "The run does not show whether the SLO is met" + atPeak + ": " + attained + "."
 	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil:
 		// Give no verdict if there is none, or if a void finding, which is printed first, invalidates it.
-		sentence = attained + "."
+		sentence = attained + atPeak + "."
 	case *s.Meets && s.Logged.fallsShortOf(minAttainment):
 		logged := s.Logged.Attainment
 		sentence = fmt.Sprintf(
@@ -137,15 +138,29 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		sentence = fmt.Sprintf("The SLO is met in the simulation, but missed in your log: %s. In the log, %v.",
 			attained, s.Logged.objectives().Tightest())
 	case *s.Meets && s.tooFewSamples() != "":
-		sentence = "The SLO is met so far: " + attained + ". " + s.tooFewSamples()
+		sentence = "The SLO is met so far" + atPeak + ": " + attained + ". " + s.tooFewSamples()
 	case *s.Meets:
-		sentence = "The SLO is met: " + attained + "." + required
+		sentence = "The SLO is met" + atPeak + ": " + attained + "." + required
+	case lowest.attainment < minAttainment && s.shortAnswersDecide():
+		sentence = "The SLO is missed" + atPeak + " because of short answers, which --force none accepts: " +
+			attained + "." + required
 	case lowest.attainment < minAttainment, s.Objectives.Missed():
-		sentence = "The SLO is missed: " + attained + "." + required
+		sentence = "The SLO is missed" + atPeak + ": " + attained + "." + required
 	default:
-		sentence = human.Sentence(human.CannotKeepUp) + " In this run, " + attained + "."
+		sentence = human.Sentence(human.CannotKeepUp+atPeak) + " In this run, " + attained + "."
 	}
-	return sentence, rows
+	return s.withPartCaveat(sentence), rows
+}
+
+// shortAnswersDecide reports whether a server's short answers alone would miss the SLO, or make up half of its misses.
+func (s *Summary) shortAnswersDecide() bool {
+	m := &s.Measured
+	if s.Accounting.numShortAnswers() == 0 || m.Clipped == 0 {
+		return false
+	}
+
+	missAlone := float64(m.Calls-m.Clipped) < s.Goodput.SLA.Share()*float64(m.Calls)
+	return missAlone || 2*m.Clipped >= m.Calls-m.Good
 }
 
 // tooFewSamples returns a sentence if a percentile or the required attainment has so few samples that not one of them
@@ -193,7 +208,7 @@ func (s *Summary) answersWithJob() bool {
 
 // answerWithoutSLO says how the fleet coped with its load, or nothing if the run cannot tell.
 func (s *Summary) answerWithoutSLO() string {
-	requests := human.Counted(s.Measured.Calls, "request")
+	requests := human.Counted(s.Measured.Calls, "request") + s.peakClause()
 	// A short run hides a slight overload, so a queue that did not grow is no proof near the capacity.
 	hasHeadroom := s.Expected != nil && !s.Expected.NearCapacity && !s.Expected.Unchecked
 	switch strain := s.Strain(); {
@@ -204,7 +219,7 @@ func (s *Summary) answerWithoutSLO() string {
 	case s.answersWithJob():
 		return fmt.Sprintf("The job of %s ends after %s.", requests, human.Duration(s.DurationMs))
 	case strain == FellBehind:
-		return "The fleet cannot keep up with this load."
+		return "The fleet cannot keep up with this load" + s.peakClause() + "."
 	case strain == Peaked, strain == Batched:
 		return "The fleet served " + requests + ", but some waited long in a queue."
 	case s.Saturation.State != nil && hasHeadroom:

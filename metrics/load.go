@@ -17,7 +17,8 @@ type Load struct {
 	Rate        *float64 `json:"rate"`              // random arrivals per second
 	Assumed     *Assumed `json:"assumed,omitempty"` // if set, Rate counts calls
 
-	SingleCalls bool `json:"single_calls,omitempty"` // each task is one call
+	SingleCalls bool     `json:"single_calls,omitempty"` // each task is one call
+	Part        *LogPart `json:"part,omitempty"`         // set if a duration or a start left out some of a log
 
 	Tasks     int     `json:"tasks"`                // tasks that started
 	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
@@ -129,6 +130,13 @@ func (l *Load) IsJob() bool {
 // String describes the load. It is "" for a trace that ran as it was recorded.
 func (l *Load) String() string {
 	parts := l.descriptionParts()
+	if l.Part != nil {
+		parts = append(parts, l.Part.String())
+	}
+	if l.Part != nil && l.WarmUpS != nil && *l.WarmUpS > 0 {
+		parts = append(parts, "measured after "+formatSeconds(*l.WarmUpS)+" of warm-up")
+	}
+
 	if l.Users != nil && l.IdleCapS != nil && l.Assumed == nil {
 		subject := "think times"
 		if l.ThinkSpread > 0 {

@@ -17,7 +17,7 @@ type Measurement struct {
 	// warm-up; a call that arrived after the window; and a call that the planned end of the run cut off before it had
 	// taken longer than the slowest completed call.
 	Lost    int64
-	Clipped int64 // completed, but cut short at the context length
+	Clipped int64 // completed, but cut short; see [Row.CutShort]
 	Good    int64 // served in full and within the SLA; −1 without one
 }
 
@@ -59,8 +59,10 @@ func (s *Summary) Attainment() float64 {
 func (a *Accounting) WholeRun(good int64, durationMs float64, timed bool) Measurement {
 	lost := a.Offered - a.Completed + a.neverSent(timed)
 	return Measurement{EndMs: durationMs, Calls: a.Completed + lost, Lost: lost, Good: good,
-		Clipped: a.Reasons[Completed.String()][ContextClipped]}
+		Clipped: a.Reasons[Completed.String()][ContextClipped] + a.numShortAnswers()}
 }
+
+func (a *Accounting) numShortAnswers() int64 { return a.Reasons[Completed.String()][ShortAnswer] }
 
 // neverSent counts the unreleased calls that the user did not leave out on purpose. endedAsPlanned is set if
 // the measurement ended as planned, so that later calls were not due.
@@ -270,7 +272,7 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) {
 	t.cachedFirst += int64(r.CachedTokens)
 	t.cachedMax += int64(r.CachedMax)
 
-	clipped := r.Reason == ContextClipped
+	clipped := r.CutShort()
 	if clipped {
 		t.Clipped++
 	}

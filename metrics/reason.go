@@ -39,6 +39,7 @@ const (
 	BrokenStream      Reason = "broken_stream"      // the response was truncated or malformed
 	Stalled           Reason = "stalled"            // no byte arrived within the stall limit
 	TimedOut          Reason = "timed_out"          // the whole call exceeded its timeout
+	ShortAnswer       Reason = "short_answer"       // completed, but with far fewer tokens than requested
 	ClientLimit       Reason = "client_limit"       // the client ran out of open files or ports
 )
 
@@ -47,7 +48,10 @@ var allReasons = []Reason{
 	TimeCap, Limit, Interrupted, PredecessorFailed, BeforeSnapshot,
 	ClientCancelled, QueueFull, InstanceLost, NoInstance,
 	UnknownTokens, OutsideVocabulary, Unsupported, ServerRefused, ServerError,
-	Unreachable, BrokenStream, Stalled, TimedOut, ClientLimit}
+	Unreachable, BrokenStream, Stalled, TimedOut, ClientLimit, ShortAnswer}
+
+// CutShort reports whether a request completed without its whole output. It then misses every SLO, however fast it was.
+func (r *Row) CutShort() bool { return r.Reason == ContextClipped || r.Reason == ShortAnswer }
 
 // InterruptedRun is the finding of a run that the user stopped.
 var InterruptedRun = Finding{

@@ -43,7 +43,7 @@ type OpenTask struct {
 	pendingCalls   int // released calls whose rows have not been added
 	completedCalls int
 	hasLostCall    bool // a call was rejected, failed or was cancelled
-	hasClippedCall bool // an answer was cut short at the context length
+	hasClippedCall bool // an answer was cut short
 	isClosed       bool // the driver releases no further call
 }
 
@@ -59,7 +59,7 @@ func (t *OpenTask) addCall(r *Row, modelMs float64) {
 		t.completedCalls++
 	}
 	t.hasLostCall = t.hasLostCall || (r.Status != Completed && r.Status != Unfinished)
-	t.hasClippedCall = t.hasClippedCall || r.Reason == ContextClipped
+	t.hasClippedCall = t.hasClippedCall || r.CutShort()
 
 	// A call without a recorded admission has no count of cached tokens. Unless the call was rejected, that makes the
 	// task's count unknown.

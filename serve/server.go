@@ -21,6 +21,7 @@ type Options struct {
 	OutputTokens int
 	Seed         uint64 // for synthetic output
 	Version      string // name and version of this program
+	RoutesAsText bool   // the simulated MoE model chooses experts as for text, which /version then says
 	BlockSize    int    // tokens per KV block
 	Blocks       int    // KV blocks per instance
 	CacheTokens  int    // KV cache tokens per instance; 0 means Blocks × BlockSize

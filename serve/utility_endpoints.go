@@ -33,6 +33,9 @@ func (s *Server) handleVersion(w http.ResponseWriter, _ *http.Request) {
 	if s.options.LargestPriorityFirst {
 		page["priority_order"] = "largest_first"
 	}
+	if s.options.RoutesAsText {
+		page["expert_routing"] = "text"
+	}
 	sendJSON(w, page)
 }
 

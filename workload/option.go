@@ -42,6 +42,16 @@ func LateFeedback() Option {
 // It has no effect unless the tasks are to arrive as recorded.
 func RecordedWorkers() Option { return func(d *Driver) { d.keepsWorkers = true } }
 
+// LeadIn puts a time of the trace, in which nothing arrives, before the first task. It has an effect only in mode trace
+// with [OriginFirst].
+func LeadIn(traceMs float64) Option {
+	return func(d *Driver) {
+		if table, isTimed := d.startPolicy.(*timetable); isTimed {
+			table.leadInMs = traceMs
+		}
+	}
+}
+
 // RampSlots opens the slots of mode concurrency at equal intervals over the first overMs of the run.
 // It has no effect in mode trace.
 func RampSlots(overMs float64) Option {

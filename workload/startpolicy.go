@@ -34,6 +34,7 @@ type startPolicy interface {
 type timetable struct {
 	speedup   float64
 	originMs  float64 // recorded time that maps to 0; NaN until the first task sets it
+	leadInMs  float64 // see [LeadIn]
 	releaseMs float64 // recorded time of the next task
 }
 
@@ -61,7 +62,7 @@ func (tt *timetable) setNext(t *trace.Task) error {
 
 	tt.releaseMs = t.ReleaseMs
 	if math.IsNaN(tt.originMs) {
-		tt.originMs = t.ReleaseMs
+		tt.originMs = t.ReleaseMs - tt.leadInMs
 	}
 	return nil
 }

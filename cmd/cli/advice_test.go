@@ -59,6 +59,10 @@ func mainWithAdvice() {
 		if strings.HasPrefix(a.line, "reprise fit --target") {
 			a.shape = a.line
 		}
+		if _, fitted, _ := strings.Cut(a.line, " --fitted "); fitted != "" && !pathExists(strings.Fields(fitted)[0]) &&
+			strings.Contains(stdout.String(), " --out "+strings.Fields(fitted)[0]) {
+			a.leftOut = "needs the fit before it"
+		}
 		log, _ := os.ReadFile(file) // the first command finds none
 		outcome := "advice run [" + a.shape + "]"
 		if a.leftOut != "" {

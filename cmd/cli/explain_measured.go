@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	"github.com/reprise-sim/reprise/internal/questions/health"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
+	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -48,6 +49,38 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, serverFla
 
 	result.Findings.Join(slices.Concat(f.fitFlags.unusedKeyFindings(cmd, base, pace), sloFindings(cmd.Flags()))...)
 	return f.printExplanation(cmd, result)
+}
+
+// speedOfReplay compares a replay with the servers of its prediction. It returns nil for any other run, and if the
+// comparison would mislead or cannot be made.
+func (f *explainFlags) speedOfReplay(
+	ctx context.Context, cmd *cobra.Command, dir string, diagnosis *diagnose.Diagnosis,
+) *health.Speed {
+	prediction := runs.PredictionOf(dir)
+	if prediction == "" || diagnosis.Findings.Has("other_model") || diagnosis.Findings.Has("buffered_stream") {
+		return nil
+	}
+
+	// The comparison knows only single requests, so it cannot judge tasks.
+	var options diagnose.Options
+	if diagnosis.Meets != nil && !diagnosis.Target.BoundsTasks() {
+		options = diagnose.Options{Target: diagnosis.Target, Attain: diagnosis.Attain, SLO: f.options.SLO}
+	}
+
+	var speed *health.Speed
+	f.fitFlags.configFile = prediction
+	base, pace, err := f.fitFlags.loadServerConfig(cmd, []string{dir})
+	if err == nil {
+		speed, err = health.OfSpeed(ctx, base, []string{dir}, pace, options)
+	}
+
+	if ctx.Err() != nil {
+		diagnosis.Interrupted = true
+	} else if err != nil {
+		diagnosis.Notes = append(diagnosis.Notes,
+			"The servers' speed was not compared with the prediction: "+usererr.Of(err).Statement()+".")
+	}
+	return speed
 }
 
 // explainLog explains each load of a log or a result whose servers are not described.

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
@@ -311,7 +312,7 @@ func addPathsToFitAdvice(cfg *config.Config, r *config.Result) {
 
 	fleet := "with this fleet's flags"
 	if r.Dir != "" {
-		fleet = "--config " + r.Dir
+		fleet = "--config " + shell.Quote(r.Dir)
 	}
 
 	// A count of 1 may be just the default, and fit needs an explicit count.
@@ -319,5 +320,5 @@ func addPathsToFitAdvice(cfg *config.Config, r *config.Result) {
 		fleet += " --instances N"
 	}
 	logged.Advice = fmt.Sprintf("reprise fit --requests %s %s corrects the prediction, if this fleet wrote the log",
-		cfg.Trace.Path[0], fleet)
+		shell.Quote(cfg.Trace.Path[0]), fleet)
 }

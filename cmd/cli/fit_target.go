@@ -61,12 +61,9 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 		return err
 	}
 
-	bar := newLiveProgress(cmd.ErrOrStderr(), false)
+	bar := newLiveProgress(cmd.ErrOrStderr(), false, nil) // each load is announced instead
 	defer bar.stop()
-	opts.Live.Progress = func(now live.Progress) {
-		now.Calls++ // one bar serves all loads, and would vanish when full
-		bar.update(now)
-	}
+	opts.Live.Progress = bar.update
 	opts.Say = func(line string) { printRemark(bar.writerAbove(cmd.ErrOrStderr()), line) }
 
 	abort.runningMessage = "interrupted: the same command goes on with the finished loads in " +

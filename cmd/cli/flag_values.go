@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
@@ -41,6 +42,8 @@ func keyValueOf(row tunable.Flag, text string) (string, error) {
 		return strconv.Quote(text), nil
 	case tunable.Time, tunable.TimeOrSeconds:
 		return timeInKeyUnit(row, text)
+	case tunable.TimeOrPeak:
+		return timeOrPeak(row, text)
 	case tunable.TasksOrTime:
 		if taskCount, err := strconv.Atoi(text); err == nil {
 			return fmt.Sprintf("{tasks: %d}", taskCount), nil
@@ -53,6 +56,18 @@ func keyValueOf(row tunable.Flag, text string) (string, error) {
 		return sloSection(text)
 	}
 	return text, nil
+}
+
+func timeOrPeak(row tunable.Flag, text string) (string, error) {
+	if strings.EqualFold(text, string(setting.Peak)) {
+		return string(setting.Peak), nil
+	}
+
+	seconds, err := timeInKeyUnit(row, text)
+	if err != nil {
+		return "", usererr.Invalid(usererr.This, text, "peak, or a time after the log's first request, such as 90s or 14h30m")
+	}
+	return seconds, nil
 }
 
 func timeInKeyUnit(row tunable.Flag, text string) (string, error) {

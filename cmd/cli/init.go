@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/examples"
 	"github.com/reprise-sim/reprise/integrations/agent"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -50,7 +51,7 @@ Existing files are never replaced, and an existing folder "examples" is left as 
 				message = fmt.Sprintf("wrote %s and %s, but not the manual's examples, because %s exists",
 					yaml, csv, folder)
 			}
-			printRemark(cmd.ErrOrStderr(), message, "next: reprise simulate "+yaml)
+			printRemark(cmd.ErrOrStderr(), message, "next: reprise simulate "+shell.Quote(yaml))
 			return nil
 		},
 	}

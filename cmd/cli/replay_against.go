@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	reports "github.com/reprise-sim/reprise/internal/show/report"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/setting"
@@ -143,7 +144,8 @@ func (a *againstRun) compareResults(results [2]*live.Result) error {
 		a.dirs[i] = cmp.Or(r.Beside, a.dirs[i])
 	}
 	if a.outDir != "" && !a.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
-		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %[1]s)", a.outDir))
+		printRemark(stderr, fmt.Sprintf("files of the runs: %s (more figures: reprise compare %s)",
+			a.outDir, shell.Quote(a.outDir)))
 	}
 
 	if results[0].Interrupted {

@@ -4,19 +4,19 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// checkReplayInputs rejects the folder of a sweep or of several replays as an input. For a single replay with a
-// prediction, it remarks that only the workload is used, and not the fleet.
+// checkReplayInputs rejects the folder of several replays as an input, and that of a sweep unless its best trial is to be
+// replayed. For a single replay with a prediction, it remarks that only the workload is used, and not the fleet.
 func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 	for _, dir := range args {
 		if filepath.Base(dir) == rundir.InfoFile {
@@ -25,16 +25,15 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 		if first := firstOfSeveralReplays(dir); first != "" {
 			return usererr.New("%s holds several replays", dir).Remedy("Give one of them, such as %s.", first)
 		}
-		if isSweepFolder(dir) {
+		switch bestTrial := filepath.Join(dir, study.BestTrialFile); {
+		case !isSweepFolder(dir):
+		case cmd.Name() != "replay" || !input.Exists(bestTrial):
 			return sweepFolderError(dir)
+		case !quiet:
+			printRemark(cmd.ErrOrStderr(), "replaying the sweep's best trial, "+bestTrial)
 		}
 
-		// The repetitions of a replay share one prediction, which is in their parent folder.
-		prediction := filepath.Join(dir, rundir.PredictionFolder)
-		if strings.HasPrefix(filepath.Base(dir), "repetition-") {
-			prediction = filepath.Join(dir, "..", rundir.PredictionFolder)
-		}
-		if isRun(dir) && isRun(prediction) && !quiet {
+		if prediction := runs.PredictionOf(dir); isRun(dir) && prediction != "" && !quiet {
 			printRemark(cmd.ErrOrStderr(), fmt.Sprintf("only the workload of %s is taken; %s has its fleet too",
 				dir, prediction))
 		}

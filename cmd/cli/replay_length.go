@@ -31,6 +31,9 @@ func (f *replayFlags) announceLength(cmd *cobra.Command) {
 		length.Bound = work.About
 	}
 
+	if part, _ := f.preparedWork.LogPart(); part != nil {
+		printRemark(cmd.ErrOrStderr(), "replaying "+part.String())
+	}
 	printRemark(cmd.ErrOrStderr(),
 		describeLengths(slices.Repeat([]work.Length{length}, f.runsLeft), f.preparedWork))
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -28,14 +30,31 @@ func (f *replayFlags) runsPrediction(cmd *cobra.Command) bool {
 }
 
 func (f *replayFlags) trackPredictedDir(predict work.Predictor) work.Predictor {
-	return func(ctx context.Context, spec work.Spec, dir, finalDir string) error {
-		if err := predict(ctx, spec, dir, finalDir); err != nil {
+	return func(ctx context.Context, spec work.Spec, replay *rundir.Live, dir, finalDir string) error {
+		if err := predict(ctx, spec, replay, dir, finalDir); err != nil {
 			// The error already names its keys and flags, so it is not wrapped.
 			return usererr.New("the fleet cannot be simulated for the prediction: %v", err)
 		}
 		f.predictedDir = dir
-		return nil
+		return checkPredictedWindow(dir, f.preparedWork.Window.WarmUp)
 	}
+}
+
+// checkPredictedWindow refuses a replay whose prediction ends during the warm-up, which may be nil.
+func checkPredictedWindow(dir string, warmUp *metrics.WarmUp) error {
+	predicted, err := rundir.Open(dir)
+	if err != nil || warmUp == nil || !predicted.Summary.Findings.Has("empty_window") {
+		return err
+	}
+
+	var length string
+	if warmUp.Seconds != nil {
+		length = human.Duration(1000 * *warmUp.Seconds)
+	} else {
+		length = human.Plural(*warmUp.Tasks, "task")
+	}
+	return usererr.New("the replay would measure nothing, because it would end during its warm-up of %s", length).
+		Remedy("Let it last longer, or shorten the warm-up, such as with --window-after 0s.")
 }
 
 // checkTargets rejects several targets unless the simulated fleet is a single pool with that many instances.
@@ -78,7 +97,7 @@ func (f *replayFlags) flagsForSubset(numServers, numInstances int) string {
 
 // predictionRemarks returns remarks if one target represents several simulated instances, and if the prediction differs
 // from a simulation of the input.
-func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
+func (f *replayFlags) predictionRemarks(replay *live.Replay, t trace.Trace) (remarks []string) {
 	if f.predictedDir == "" {
 		return nil
 	}
@@ -91,8 +110,12 @@ func (f *replayFlags) predictionRemarks(t trace.Trace) (remarks []string) {
 			instances, f.flagsForSubset(1, instances)))
 	}
 
+	plan.Arrival.FromS = f.preparedWork.Repeatable().Arrival.FromS
+	info, err := replay.Info()
 	difference := f.differenceFromInput()
 	switch {
+	case err == nil && info.Live.RoutesAtRandom() && plan.Pools[0].AssumesTextRouting():
+		remarks = append(remarks, "the prompts are made up, so the prediction routes random tokens to the experts")
 	case plan.StartsWarm(t):
 		remarks = append(remarks, "unlike simulate, the prediction starts cold, as the servers do")
 	case difference != "":

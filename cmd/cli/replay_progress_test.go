@@ -1,18 +1,44 @@
 package cli
 
 import (
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf8"
 
+	"github.com/reprise-sim/reprise/internal/run/work"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
 )
 
-func TestProgressFitsANarrowTerminalAndShowsFailuresFirst(t *testing.T) {
-	p := live.Progress{Ended: 250, Calls: 1000, Faithful: 250, InFlight: 64, TokensPerS: 12345, LagMs: 0.25}
-	if got := progressLine(&p); len(got) > 80 || got != "250 of 1000 calls, 250 faithful, 64 in flight, 12345 tokens/s, lag 0.2 ms" {
-		t.Errorf("%d columns: %s", len(got), got)
+func TestProgressFitsEightyColumns(t *testing.T) {
+	status := replayStatus{leftMs: 7e6, Progress: live.Progress{
+		Ended: 250_000, Calls: 360_000, Failed: 1200, Unfaithful: 10, InFlight: 640, LagMs: 0.25,
+		Recent: live.Recent{Calls: 3000, TTFTMs: 12.34, TPOTMs: 45.67, TokensPerS: 123_456},
+	}}
+
+	for _, line := range []string{status.countsLine(), status.speedLine(), messagePrefix + status.logLine()} {
+		expect.Equal(t, line, utf8.RuneCountInString(line) <= 80, true)
 	}
-	p.Faithful, p.Unfaithful, p.Failed = 247, 1, 2
-	if got, want := progressLine(&p), "250 of 1000 calls, 247 faithful, 1 unfaithful, 2 failed, 64 in flight, 12345 tokens/s, lag 0.2 ms"; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
+}
+
+func TestALogGetsALineAMinuteWithTheTimeLeftOfAllRepetitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		progress := newLiveProgress(&log, false, newProgressLog(&log, false))
+		progress.runLength = work.Length{Ms: 80_000, Requests: 100}
+		progress.runsLeft = 2
+		recent := live.Recent{Calls: 9, TTFTMs: 120, TPOTMs: 20, TokensPerS: 500}
+
+		for second := range 160 {
+			elapsedMs := float64(1000 * (second % 80))
+			progress.update(live.Progress{Repetition: 1 + second/80, ElapsedMs: elapsedMs, Failed: 2, Recent: recent})
+			time.Sleep(time.Second)
+		}
+
+		expect.Equal(t, "log", log.String(), ""+
+			"reprise: 100 s left, 2 failed; last 30 s: TTFT 120 ms, TPOT 20.0 ms, 500 tok/s\n"+
+			"reprise: 40 s left, 2 failed; last 30 s: TTFT 120 ms, TPOT 20.0 ms, 500 tok/s\n")
+	})
 }

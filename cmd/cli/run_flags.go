@@ -64,6 +64,7 @@ func setupFilesOf(args []string) []string {
 	for i, dir := range args {
 		// The first file of a pair identifies the kind of folder, and the second holds the setup.
 		for _, files := range [][2]string{
+			{study.BestTrialFile, study.BestTrialFile},
 			{study.RecommendationFile, study.ConfigFile},
 			{rundir.InfoFile, rundir.InfoFile},
 		} {

@@ -55,7 +55,7 @@ func newServe() *cobra.Command {
 /tokenize, /detokenize, /metrics, /version and /health. No model runs. Outputs are synthetic
 and depend only on the prompt and seed, unless the request forces token ids.
 
-It takes the configuration of "reprise simulate" and ignores trace and arrival.
+It takes the configuration of "reprise simulate" and ignores its workload.
 Ctrl-C stops new requests and finishes the open ones. A second Ctrl-C cancels them.
 
 Exit codes: 0 stopped, 1 the server failed, 2 bad command line or configuration.`,
@@ -274,11 +274,6 @@ func (f *serveFlags) serve(
 	defer stop()
 
 	cfg, engineCfg := serving.Config(), serving.Engine()
-	speculates := false
-	for _, p := range cfg.Plan().Pools {
-		speculates = speculates || p.Engine.Speculative != nil
-	}
-
 	pools := cfg.Plan().Pools
 	firstPool := &pools[0]
 	var memoryUtilization float64
@@ -308,7 +303,8 @@ func (f *serveFlags) serve(
 		Tiered:        cfg.Cluster.Cache.Host() || cfg.Cluster.Cache.Store.On(),
 		Events:        events,
 		CacheTokens:   engineCfg.Layout.Tokens(engineCfg.NumGPUBlocks, engineCfg.BlockSize),
-		Speculates:    speculates,
+		Speculates:    cfg.Plan().Speculates(),
+		RoutesAsText:  firstPool.AssumesTextRouting() || firstPool.Latency.Routing == "recorded",
 		LargestPriorityFirst: engineCfg.Backend == "sglang" &&
 			engineCfg.SGLang.Priorities &&
 			!engineCfg.SGLang.LowValuesFirst,

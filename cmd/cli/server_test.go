@@ -58,6 +58,10 @@ func servers(ts *testscript.TestScript, neg bool, args []string) {
 			f.WrongToken = number
 		case "cut":
 			f.CutTo = number
+		case "model":
+			o.Model = value
+		case "chunk":
+			f.IDsPerChunk = number
 		case "refuse":
 			f.Refuse = value
 		case "stall":

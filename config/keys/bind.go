@@ -239,6 +239,9 @@ func describeType(t reflect.Type) string {
 	if t == switchType {
 		return "true, false or auto"
 	}
+	if derefType(t) == startType {
+		return "a number of seconds, or peak"
+	}
 	switch derefType(t).Kind() {
 	case reflect.String:
 		return "text"

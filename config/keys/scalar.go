@@ -23,6 +23,12 @@ func setScalar(n ast.Node, v reflect.Value) bool {
 		v.SetString(n.GetToken().Value)
 		return true
 	}
+	if v.Type() == startType {
+		if seconds, isNumber := floatOf(n); isNumber {
+			v.SetString(string(setting.StartAt(seconds)))
+			return true
+		}
+	}
 
 	switch v.Kind() {
 	case reflect.String:
@@ -57,7 +63,10 @@ func setWithUnit(n ast.Node, v reflect.Value, unit *setting.Unit) bool {
 	return ok
 }
 
-var switchType = reflect.TypeFor[setting.Switch]()
+var (
+	switchType = reflect.TypeFor[setting.Switch]()
+	startType  = reflect.TypeFor[setting.Start]()
+)
 
 // setSwitch sets a value that is true, false or auto.
 func setSwitch(n ast.Node, v reflect.Value) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -17,7 +18,7 @@ type historyReuse struct{ ageMs, lookupRate, hitRate float64 }
 // StartsWarm reports whether sessions that began before a log may find their history cached.
 func (p *Plan) StartsWarm(t trace.Trace) bool {
 	asLogged := p.Assumed == nil && p.Arrival.Mode == workload.ModeTrace && p.Arrival.DrawnArrivals() == nil
-	return asLogged && !p.PredictsReplay && t.Report().OpeningMs > 0
+	return asLogged && work.SkippedMs(p.Arrival) == 0 && !p.PredictsReplay && t.Report().OpeningMs > 0
 }
 
 // measureHistories decides which sessions that began before a log find their history cached. The answer depends on the

@@ -29,7 +29,7 @@ const (
 // missesOf returns how a call that has ended missed an SLA, which may be nil.
 func missesOf(sla *metrics.SLA, r *metrics.Row) (m missSet) {
 	switch {
-	case r.Status != metrics.Completed || r.Reason == metrics.ContextClipped:
+	case r.Status != metrics.Completed || r.CutShort():
 		return notCompleted
 	case sla == nil || sla.Good(r):
 		return 0

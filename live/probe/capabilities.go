@@ -18,9 +18,10 @@ type Capabilities struct {
 	URL         string
 	Server      string // version; "" if not reported
 	Model       string
-	MaxModelLen int   // 0 if unknown
-	Vocabulary  int   // 0 if unknown
-	Ways        []Way // one for each forcing mode that was probed, strongest first
+	Root        string // the checkpoint that is served as Model; "" if not reported
+	MaxModelLen int    // 0 if unknown
+	Vocabulary  int    // 0 if unknown
+	Ways        []Way  // one for each forcing mode that was probed, strongest first
 	// CachedTokens is set if the server reports cached prompt tokens, and PrefixCache if a repeated
 	// prompt hit the cache.
 	CachedTokens, PrefixCache bool
@@ -34,6 +35,8 @@ type Capabilities struct {
 	IgnoresSalt bool
 	// TakesText is set once [Prober.TryText] has got an answer to a text, even if its length could not be forced.
 	TakesText bool
+	// RoutesAsText is set for a simulated server that chooses experts as for text, whatever its prompts are.
+	RoutesAsText bool
 
 	mayOfferCompletions bool       // /v1/completions has answered a trial with none of notOfferedStatuses
 	missingList         *pageError // why /v1/models was not read; nil if it was

@@ -24,6 +24,9 @@ type Prober struct {
 	// Model is the requested model. If it is empty, the prober uses Recorded if the server has it,
 	// and otherwise the server's only model.
 	Model, Recorded string
+	// Preference, if set, rates a listed model by its id and its root. Unless Model or Recorded decides, the prober
+	// uses the first with the highest rating above 0.
+	Preference func(id, root string) int
 	// Salt keeps probe prompts out of the replay's prefix cache.
 	Salt string
 	// Workers describe the servers behind a gateway, if the user has named them.
@@ -69,6 +72,7 @@ func (p *Prober) Describe(ctx context.Context) (*Capabilities, error) {
 	}
 	p.identify(ctx, c, &about)
 	c.Server = about.Version
+	c.RoutesAsText = about.RoutesAsText
 	c.setLimits(about)
 	return c, p.readPluginStatus(ctx, c)
 }
@@ -136,6 +140,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 			MaxModelLen   int             `json:"max_model_len"`
 			ContextWindow json.RawMessage `json:"context_window"` // Dynamo's name; 0 if unknown
 			Owner         string          `json:"owned_by"`
+			Root          any             `json:"root"`
 			Meta          json.RawMessage `json:"meta"`
 		} `json:"data"`
 	}
@@ -165,6 +170,16 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 
 	// Without a match, the server's only model is used, unless the user has asked for another.
 	index := slices.Index(served, cmp.Or(p.Model, p.Recorded))
+	if index < 0 && p.Model == "" && p.Preference != nil {
+		maxRating := 0
+		for i, m := range list.Data {
+			root, _ := m.Root.(string)
+			if rating := p.Preference(m.ID, root); rating > maxRating {
+				index, maxRating = i, rating
+			}
+		}
+	}
+
 	switch {
 	case len(served) == 0:
 		return about, usererr.New("the server at %s lists no model in /v1/models", p.URL).
@@ -175,6 +190,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 
 	entry := list.Data[max(index, 0)]
 	c.Model = entry.ID
+	c.Root, _ = entry.Root.(string)
 	c.Dialect = dialect.OwnedBy(entry.Owner)
 	about.Context = cmp.Or(entry.MaxModelLen, max(0, int(gjson.ParseBytes(entry.ContextWindow).Int())))
 	c.Dialect.Describe(gjson.ParseBytes(entry.Meta), &about)

@@ -123,7 +123,7 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	case d.Cause == nil || !d.hasTrace || ctx.Err() != nil:
 	case opts.MostCalls > 0 && offered > opts.MostCalls:
 		d.addNote("The run has more than %s requests, so no change was tried: reprise explain %s does that.",
-			human.Count(float64(opts.MostCalls)), dir)
+			human.Count(float64(opts.MostCalls)), shell.Quote(dir))
 	default:
 		err = d.tryChanges(ctx)
 		d.preferSameGPUs()
@@ -341,7 +341,7 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.PlayedWorkload, 
 func (d *diagnoser) loadConfig() {
 	if d.run.Info.Policy != nil {
 		d.addNote("No change was tried, because that needs the run's policy program. To try one, add it to: reprise simulate %s --policy COMMAND",
-			d.runDir)
+			shell.Quote(d.runDir))
 		return
 	}
 

@@ -155,8 +155,7 @@ func (f *measuredFleet) configuredFront() latency.Front {
 // routesAtRandom reports whether a load is simulated with the expert routing of random token ids. With the routing of
 // text, the simulation of a heavy load is 4 to 6 % slower, which a fit would mistake for a faster server.
 func (f *measuredFleet) routesAtRandom(l *measurement.Load) bool {
-	pool := &f.plan.Pools[0]
-	return l.RandomTokens && pool.Sharded.Model.MoE() && pool.Latency.Routing == "" && pool.Latency.Experts == nil
+	return l.RandomTokens && f.plan.Pools[0].AssumesTextRouting()
 }
 
 // correctedPlan returns the servers' plan with a correction applied. It drops the limits, the window, the target and

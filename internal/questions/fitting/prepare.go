@@ -110,6 +110,9 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 		if err := servers.validateDrafts(load); err != nil {
 			return nil, err
 		}
+		if err := correction.checkReplay(load, rerun); err != nil {
+			return nil, err
+		}
 
 		if spread != nil && !isSummary(load) {
 			correction.Findings.Join(metrics.NoEffect("trace.spread", load.Name+" has the lengths of each request"))

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -17,7 +18,7 @@ type Replays struct {
 	Fitted  []string // the folders of the runs to fit
 	HeldOut string   // the folder of the run that only checks the fit
 	IDs     bool     // the prompts were token ids, and not text
-	Random  bool     // as [measurement.Load].RandomTokens
+	Random  bool     // sets [measurement.Load].RandomTokens, which the runs of version 0.11.0 do not record
 }
 
 // PrepareReplays is [PrepareCorrection] for the runs of a measurement.
@@ -32,7 +33,7 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 	}
 
 	for _, l := range c.loads {
-		l.RandomTokens = r.Random
+		l.RandomTokens = l.RandomTokens || r.Random
 		l.Shares = true // the prefix sharing is known (there is none), so the fit need not look for hidden hits
 	}
 
@@ -42,6 +43,33 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 	c.servers.sentTokenIDs = r.IDs
 	c.loads, c.heldOut = c.loads[:len(r.Fitted)], c.loads[len(r.Fitted):]
 	return c, nil
+}
+
+// checkReplay refuses a replay whose times are distorted, or with onlyWarns adds a finding. It also warns if the
+// replay's servers ran another model than the configured one.
+func (c *Correction) checkReplay(load *measurement.Load, onlyWarns bool) error {
+	replay := load.Replay
+	if replay == nil {
+		return nil
+	}
+
+	if distortion := replay.Distortion(load.Name, c.servers.speculativeConfig() != nil); distortion != nil {
+		if !onlyWarns {
+			return distortion
+		}
+		c.Findings.Add("times_in_doubt", "These times mislead: %s", distortion.OneLine())
+	}
+
+	configured := c.servers.plan.Pools[0].Sharded.Model
+	for _, target := range replay.Targets {
+		served := checkpoint.Served(target.Model)
+		if served != nil && !served.SameShape(configured) {
+			c.Findings.Add("other_model",
+				"The server of %s ran %s, but the configuration has %s, so the difference between the models is mistaken for speed: give --model %[2]s.",
+				load.Name, served.Name, configured.Name)
+		}
+	}
+	return nil
 }
 
 // predictHeldOut simulates loads that were not fitted, without and with the correction. It stores the errors of the

@@ -237,3 +237,28 @@ func TestAnInterruptedResumeKeepsTheFinishedResults(t *testing.T) {
 		t.Errorf("written %v, %v: want the earlier results", written, err)
 	}
 }
+
+func TestAnOlderLoadThatPassedShortAnswersIsMeasuredAgain(t *testing.T) {
+	for outputTokens, isKept := range map[int32]bool{20: false, 200: true} {
+		load := &loadDir{dir: t.TempDir()}
+		run := replayOf(t, newWork(), "2")
+		run.Summary.PerBucket = []metrics.BucketSummary{{Name: "default"}}
+		run.Summary.Accounting = metrics.Accounting{InTrace: 1, Offered: 1, Completed: 1}
+		draft, err := rundir.Create(load.dir, false)
+		must(t, err)
+		requests, err := draft.Requests(rundir.Routing{Buckets: []string{"default"}})
+		must(t, err)
+		must(t, requests.Add(&metrics.Row{
+			Label: metrics.Label{Request: "a", Task: "a", Line: 1}, Status: metrics.Completed,
+			InputTokens: 10, OutputTokens: outputTokens, RequestedTokens: 200,
+		}))
+		must(t, draft.Close(&run.Info, &run.Summary))
+
+		must(t, load.openRun())
+		must(t, CallsOf(load.run)(func(*metrics.Row) {}))
+
+		if load.isComplete() != isKept {
+			t.Errorf("a load with %d of 200 tokens: kept is %v", outputTokens, !isKept)
+		}
+	}
+}

@@ -50,7 +50,8 @@ func (tb *TrialBuilder) Thinning(t trace.Trace, cfg *config.Config) int {
 		limits.Requests = nil // it is never reached
 	}
 
-	playsWholeTrace := limits == workload.Limits{} && cfg.Metrics == metrics.Window{} && arrival.Profile == nil
+	playsWholeTrace := limits == workload.Limits{} && cfg.Metrics == metrics.Window{} &&
+		arrival.Profile == nil && arrival.FromS == nil
 	isOpenLoop := arrival.Mode == workload.ModeTrace && arrival.Users == nil && !arrival.Capped()
 	spanMs := (report.LastMs - report.FirstMs) / arrival.Speedup
 

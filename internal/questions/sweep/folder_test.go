@@ -96,7 +96,7 @@ func TestAnEditedFileIsReplacedOnlyOnRequest(t *testing.T) {
 	expect.NoError(t, created(t, dir, RecommendFiles, true).Write(answerWith("fourth")))
 	expect.Same(t, "overwritten", textIn(dir, study.ConfigFile), "fourth")
 
-	expect.NoError(t, created(t, dir, SweepFiles, true).WriteSweep(Summarize(nil, nil, study.Target{})))
+	expect.NoError(t, created(t, dir, SweepFiles, true).WriteSweep(Summarize(nil, nil, study.Target{}), nil))
 	expect.Same(t, "the other command's summary", textIn(dir, study.RecommendationFile), "missing")
 }
 

@@ -125,14 +125,12 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 		return "other prompts" + where + " interrupted their decoding, while their TTFT had time to spare"
 	}
 
-	// The cause is Load. It is only the fallback, so do not blame the fleet's size if the queue was not observed.
+	// The cause is Load. It is only the fallback, so do not blame the size of a fleet whose speed is unknown.
 	if diag.Logged() {
 		return "they were delayed by something that the log does not show, such as a queue or a stall"
 	}
-	if unseen, _ := mostCommon(delays, func(d *callDelay) bool {
-		return d.beforeFirstToken && d.partsMs[partUnreported] > 0
-	}); unseen {
-		return "they were delayed by something that the replay does not show, such as a queue or a stall"
+	if diag.Live() {
+		return "they were delayed by something that the replay does not show, such as a slow server, its load or a stall"
 	}
 
 	if diag.followsPermanentFault(delays) {

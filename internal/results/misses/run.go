@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -152,7 +153,7 @@ func (r *Run) readCalls(queues *metrics.Queues, objectives *metrics.ObjectiveTal
 	if errors.Is(err, os.ErrNotExist) {
 		return usererr.New("the run %s has no %s, from which its misses are explained", r.Dir, rundir.RequestsFile).
 			Remedy("Repeat it with that file: reprise simulate %s --set output.per_request=true --out DIR",
-				filepath.Join(r.Dir, rundir.InfoFile))
+				shell.Quote(filepath.Join(r.Dir, rundir.InfoFile)))
 	}
 	if err != nil {
 		return err
@@ -278,7 +279,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 // checkSLO sets isMeasured and missedBounds by the same rules as the summary. A call that was cut short is left out
 // here, because [countMisses] counts it as lost.
 func (c *Call) checkSLO(row *rundir.Record, window *metrics.Measurement) {
-	c.isMeasured = window.Contains(row.EndMs) && row.Reason != metrics.ContextClipped
+	c.isMeasured = window.Contains(row.EndMs) && !row.CutShort()
 	slo := *c.slo
 	// A first token from before the window does not count.
 	if window.Windowed && row.FirstMs <= window.StartMs {

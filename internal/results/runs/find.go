@@ -149,3 +149,17 @@ func Parallel(n int, work func(i int) error) error {
 	wg.Wait()
 	return cmp.Or(errs...)
 }
+
+// PredictionOf returns the folder with the prediction of the replay in dir, or "" if it has none. The repetitions of a
+// replay share one, which is in their parent folder.
+func PredictionOf(dir string) string {
+	if strings.HasPrefix(filepath.Base(dir), "repetition-") {
+		dir = filepath.Join(dir, "..")
+	}
+
+	prediction := filepath.Join(dir, rundir.PredictionFolder)
+	if _, err := os.Stat(filepath.Join(prediction, rundir.InfoFile)); err != nil {
+		return ""
+	}
+	return prediction
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -44,13 +45,13 @@ func unfinishedReplayError(dir string) *usererr.Error {
 	switch {
 	case killed != nil:
 		return usererr.New("%s", progress).
-			Remedy("Run \"reprise replay finish %s\" to recover the calls of %s.", dir, usererr.And(killed)).
+			Remedy("Run \"reprise replay finish %s\" to recover the calls of %s.", shell.Quote(dir), usererr.And(killed)).
 			Remedy("To run the rest, %s.", resume)
 	case numComplete < numPlanned:
 		return usererr.New("%s", progress).Remedy("To run the rest, %s.", resume)
 	case rundir.HasJournal(dir):
 		return usererr.New("the folder holds an unfinished replay").
-			Remedy("Run \"reprise replay finish %s\" to recover its calls.", dir).
+			Remedy("Run \"reprise replay finish %s\" to recover its calls.", shell.Quote(dir)).
 			Remedy("To run it again, %s.", resume)
 	}
 	return nil

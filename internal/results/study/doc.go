@@ -10,6 +10,7 @@ const (
 	ResultsFile        = "results.csv"
 	SweepFile          = "sweep.json"
 	RecommendationFile = "recommendation.json"
+	BestTrialFile      = "best-trial.yaml"
 	ConfigFile         = "config.yaml"
 	LaunchFile         = "launch.sh"
 )

@@ -71,7 +71,7 @@ func playedKinds(t trace.Trace, arrival workload.Settings) (hasKind map[trace.Ki
 
 // DurationFindings reports a duration that has no effect, because all tasks of an open loop start before its end.
 func (p *Prepared) DurationFindings() (findings metrics.Findings) {
-	if p.outlastsTasks() {
+	if p.outlastsTasks() && SkippedMs(p.spec.Arrival) == 0 {
 		findings.Join(metrics.NoEffect("--duration",
 			"all tasks start before its end, and an open loop does not repeat them"))
 	}

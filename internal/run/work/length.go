@@ -25,6 +25,27 @@ const (
 	AtMost               // a limit on requests may end the run sooner
 )
 
+// LeftMs estimates how much longer a run will take, in which numEnded of numCalls have ended after elapsedMs. Where the
+// clock does not decide, the pace so far does. The result is NaN if neither is known.
+func (l Length) LeftMs(limits workload.Limits, elapsedMs float64, numEnded, numCalls int) float64 {
+	byClockMs := max(0, l.Ms-elapsedMs)
+	isTimedLoop := l.Ms > 0 && l.Requests == 0
+	switch {
+	case l.Bound == About && (byClockMs > 0 || isTimedLoop), numEnded == 0 && byClockMs > 0:
+		return byClockMs
+	case numEnded == 0:
+		return math.NaN()
+	}
+
+	msUntil := func(calls int) float64 { return elapsedMs * float64(max(0, calls-numEnded)) / float64(numEnded) }
+	if l.Bound == AtMost {
+		return min(byClockMs, msUntil(*limits.Requests))
+	}
+
+	maxMs := *cmp.Or(limits.MaxSimTimeMs, new(math.Inf(1)))
+	return min(max(byClockMs, msUntil(numCalls)), max(0, maxMs-elapsedMs))
+}
+
 // Length estimates how long the run sends requests. A timed closed loop has its configured duration. Any other load is
 // played against an imaginary server that answers at once.
 func (p *Prepared) Length() (Length, error) {

@@ -76,6 +76,8 @@ type About struct {
 	Vocabulary int
 	// SpellsBytes is set for the kinds of vocabulary that have tokens for single bytes.
 	SpellsBytes bool
+	// RoutesAsText is set by reprise serve, if it chooses experts as for text whatever its prompts are.
+	RoutesAsText bool
 }
 
 // Describe fills in an [About] from one of Pages, or from the meta of a model in /v1/models. It returns true if the

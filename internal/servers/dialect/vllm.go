@@ -18,6 +18,7 @@ var VLLM = &Dialect{
 	Pages: []string{"/version"},
 	describePage: func(page gjson.Result, a *About) bool {
 		a.Version = page.Get("version").Str
+		a.RoutesAsText = page.Get("expert_routing").Str == "text"
 		return a.Version != ""
 	},
 	ChecksIDs: true,

@@ -63,6 +63,8 @@ type Load struct {
 
 	// RandomTokens is set if the prompts were random token ids, which choose other experts than text does.
 	RandomTokens bool
+	// Replay is set if the load is the folder of a replay.
+	Replay *Replay
 	// TakesImages is set if the images that the user states apply to this load. They do not apply to a log.
 	TakesImages bool
 
@@ -223,6 +225,11 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 	r, err := rundir.Open(dir)
 	if err != nil {
 		return nil, err
+	}
+
+	if r.Info.Live != nil {
+		load.Replay = ReplayIn(dir, r.Info.Live, r.Summary.Findings)
+		load.RandomTokens = r.Info.Live.RoutesAtRandom()
 	}
 
 	// If the run reports its cached tokens, the reuse is known.

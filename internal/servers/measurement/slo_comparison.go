@@ -99,7 +99,7 @@ func (c *sloComparison) add(logged Times, simulated *metrics.Row) {
 		counts.loggedMisses++
 	}
 
-	served := simulated.Status == metrics.Completed && simulated.Reason != metrics.ContextClipped
+	served := simulated.Status == metrics.Completed && !simulated.CutShort()
 	switch {
 	case simulated.Status == metrics.Open:
 		counts.numUnsimulated++

@@ -28,14 +28,18 @@ func (rep *Report) systemNames() (names []string, severalLoads bool) {
 
 // usdPerGPUHour returns the price from the options, or else the run's own, or NaN.
 func (rep *Report) usdPerGPUHour(r *run) float64 {
+	r = cmp.Or(r.predicted, r)
 	return cmp.Or(rep.options.USDPerGPUHour, r.Figure(summarykey.ScalingUSD)/r.Figure(summarykey.GPUHours))
 }
 
 // meanGPUs averages a run's GPU count over time. If the run records none,
-// it returns the count from the options, or NaN.
+// it returns the count from the options or from its prediction, or NaN.
 func (rep *Report) meanGPUs(r *run) float64 {
 	if n := r.Figure(summarykey.GPUHours) * 3.6e6 / r.Figure(summarykey.DurationMs); n > 0 {
-		return n
+		return math.Round(1e9*n) / 1e9 // a fixed count stays whole
+	}
+	if rep.options.GPUs == 0 && r.predicted != nil {
+		return cmp.Or(r.Setting("gpus").Num, rep.meanGPUs(r.predicted))
 	}
 	return cmp.Or(rep.options.GPUs, math.NaN())
 }

@@ -80,6 +80,9 @@ func (r *run) hardware() page.Hardware {
 			hardware.Add(t.Model, "")
 		}
 	}
+	if r.predicted != nil {
+		hardware.GPUs = r.predicted.hardware().GPUs
+	}
 	return hardware
 }
 

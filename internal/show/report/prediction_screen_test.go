@@ -1,7 +1,6 @@
 package report
 
 import (
-	"math"
 	"strings"
 	"testing"
 
@@ -28,27 +27,15 @@ func TestAPredictionIsShownWithItsChangeItsRangeAndOnlyItsOwnWarnings(t *testing
 	r.New.Findings.Add("clipped", "Clipped in the replay.")
 	expected := &metrics.Expected{TTFT: &metrics.Interval{Low: 100, High: 300}, TPOT: &metrics.Interval{Low: 18, High: 26}}
 
+	prediction := Prediction{Comparison: r, expected: expected, fleet: "2 × H100", servedModel: "tiny"}
+
 	var screen strings.Builder
-	expect.NoError(t, page.WriteText(&screen, []page.Table{PredictionTable(r, expected, true)}, false))
+	expect.NoError(t, page.WriteText(&screen, []page.Table{prediction.Table()}, false))
 
 	expect.Equal(t, "screen", strings.Fields(screen.String()), strings.Fields(`
+		Predicted for 2 × H100. The served model is tiny.
 		      predicted  measured   change  range for real servers
 		TTFT     200 ms    400 ms +100.0 %  above 100 ms to 300 ms
 		TPOT    22.0 ms   20.0 ms   −9.1 %  within 18.0 ms to 26.0 ms
 		! predicted: Idle. [idle_instances]`))
-}
-
-func TestUnforcedOutputsAreNamedWhereCacheHitsFallShort(t *testing.T) {
-	warns := func(measuredRatio float64, forcedOutputs bool) bool {
-		r := &compare.Result{SameWork: true, Figures: []compare.Figure{{
-			Measure:  compare.Measure{Unit: "share", Summary: summarykey.CacheHitRatio},
-			Estimate: compare.Estimate{Base: 0.85, New: compare.Number(measuredRatio)},
-		}}}
-		return PredictionTable(r, nil, forcedOutputs).Findings.Has("reuse_differs")
-	}
-
-	expect.Equal(t, "far fewer hits", warns(0.45, false), true)
-	expect.Equal(t, "far fewer hits of forced outputs", warns(0.45, true), false)
-	expect.Equal(t, "about as many hits", warns(0.83, false), false)
-	expect.Equal(t, "unreported hits", warns(math.NaN(), false), false)
 }

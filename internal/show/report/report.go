@@ -34,6 +34,8 @@ type Report struct {
 	systems     []system
 	comparisons []*compare.Result // a comparison of each later group with the first
 	diagnosis   *Diagnosis
+
+	predictionTables []page.Table // one for each replay that has a prediction
 }
 
 // run is a run with the other files that a report shows.
@@ -43,6 +45,7 @@ type run struct {
 	colour           int // 1-based; repetitions share one if there are other systems
 	group            int // index of its argument or side
 	target           study.Target
+	predicted        *run // the simulation of a replay's fleet, which gives its GPUs and their price; or nil
 	fleetSamples     runs.Fleet
 	routingDecisions []runs.Decisions
 	faultEvents      []page.Event
@@ -60,6 +63,10 @@ func New(groups [][]*runs.Run, o Options) (*Report, error) {
 			return nil, err
 		}
 		rep.comparisons = append(rep.comparisons, results...)
+	}
+
+	if err := rep.readPredictions(); err != nil {
+		return nil, err
 	}
 	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].readDetails() })
 }
@@ -128,6 +135,7 @@ func (rep *Report) Tables() []page.Table {
 	return slices.Concat(
 		[]page.Table{rep.comparisonAnswer(), first, rep.setupTable()},
 		rep.keyMetricTables(),
+		rep.predictionTables,
 		rep.outcomeTables(),
 		slices.Concat(rep.comparisonTables()...),
 		rep.placementTables(),

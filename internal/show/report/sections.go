@@ -22,6 +22,7 @@ func (rep *Report) sections(tasks g.Node, distributions, overTime []page.Plot, f
 	hasRequests := rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 })
 
 	return h.Main(
+		rep.predictionSection(),
 		g.If(rep.isAboutAgent(), tasks),
 		g.If(frontierLeads, frontierSection(page.Section, frontiers)),
 		rep.partsSection(),

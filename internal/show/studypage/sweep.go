@@ -41,6 +41,9 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		}
 		answer.Title += " Ranked by cost and then by " + tieBreak + ", none of those beats " + recordName(s.Axes, best) + "."
 	}
+	if missesByShortAnswers(s) {
+		answer.Title = "Short answers count as misses, unless you add --force none. " + answer.Title
+	}
 
 	var trials page.Table
 	onlyAnswer := isSearched(s) && !s.Live && !inFull
@@ -54,6 +57,17 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		sweepConditions(s, records, onlyAnswer),
 		{Findings: s.Findings},
 	}
+}
+
+// missesByShortAnswers reports whether a load of a live sweep had more short answers than its target allows misses.
+func missesByShortAnswers(s *study.Sweep) bool {
+	return s.Live && slices.ContainsFunc(s.Rows.Rows, func(row study.Row) bool {
+		if row.Trial == nil {
+			return false
+		}
+		numShort := row.Figure(summarykey.MeasuredClipped)
+		return numShort > 0 && !s.Target.Reaches(1-numShort/row.Figure(summarykey.MeasuredCalls))
+	})
 }
 
 // isRedundantColumn reports whether a column follows from the GPUs and the cost of a token,

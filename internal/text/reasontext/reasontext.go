@@ -14,6 +14,7 @@ var textByCode = map[string]string{
 	"needs_budget":       "a prompt above the token budget",
 	"max_model_len":      "a prompt beyond the context length",
 	"context_clipped":    "cut at the context length",
+	"short_answer":       "far shorter than requested",
 	"time_cap":           "the time limit",
 	"limit":              "the limit on requests",
 	"predecessor_failed": "the loss of an earlier call",

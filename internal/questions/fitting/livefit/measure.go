@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
@@ -316,8 +317,13 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 		return savedRun{}, failedRequestsError(load, repetition.Failures)
 	}
 
-	// The server's counters show whether the load had the server to itself.
 	summary := repetition.Summary
+	replay := measurement.ReplayIn(repetition.Dir, repetition.Info.Live, summary.Findings)
+	if err := replay.Distortion("the load "+load.Name, false); err != nil {
+		return savedRun{}, err
+	}
+
+	// The server's counters show whether the load had the server to itself.
 	disturbance, activityAfter, err := p.otherTraffic(ctx, status, activityBefore,
 		summary.InputTokens, summary.OutputTokens)
 	if err == nil && ctx.Err() == nil {

@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/text/shell"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// nextSteps suggests what to do after a replay, in a line for each step. It has none where the findings give advice.
+func (f *replayFlags) nextSteps(r *live.Result, hasPrediction bool) (steps []string) {
+	if len(r.Repetitions) == 0 {
+		return nil
+	}
+
+	summary := r.Repetitions[0].Summary
+	if hint := peakHint(summary); hint != "" {
+		steps = append(steps, hint)
+	}
+
+	switch dir := folderOfReplay(r); {
+	case hasPrediction && f.suitsFit(r):
+		steps = append(steps, f.fitAdvice(dir))
+		if part := summary.LogPart(); part != nil && f.config.Arrival.FromS != nil {
+			steps = append(steps, f.wholeLogAdvice(dir))
+		}
+		return steps
+	case hasPrediction && slices.ContainsFunc(r.Repetitions, f.hasFalseAcceptance):
+		return append(steps,
+			"made-up prompts distort speculative decoding, so benchmark your",
+			`own prompts with "vllm bench serve --save-result", and fit that`)
+	}
+
+	for _, repetition := range slices.Backward(r.Repetitions) {
+		if explain := explainHint(repetition.Summary, repetition.Dir); explain != "" && repetition.Dir != "" {
+			return append(steps, explain+f.traceArguments()+" (shows why)")
+		}
+	}
+	if steps == nil && !hasPrediction && r.Faithful() && !r.Interrupted {
+		return []string{"to compare with a second server, add --against URL -n 5"}
+	}
+	return steps
+}
+
+// peakHint suggests the peak of a log of which only the start ran. Otherwise it returns "".
+func peakHint(s *metrics.Summary) string {
+	part := s.LogPart()
+	if part == nil || part.FromS > 0 || part.AtPeak || !s.Load.SingleCalls || s.Accounting.NotReleased > 0 {
+		return ""
+	}
+	return "add --from peak to test the log's busiest part"
+}
+
+// suitsFit reports whether a replay can correct its prediction.
+func (f *replayFlags) suitsFit(r *live.Result) bool {
+	misleads := func(repetition *live.Repetition) bool {
+		findings := repetition.Summary.Findings
+		return findings.Has("other_model") || findings.Has("empty_window") ||
+			measuredReplay(repetition).Distortion(repetition.Dir, f.config.Plan().Speculates()) != nil
+	}
+	return r.Faithful() && !slices.ContainsFunc(r.Repetitions, misleads)
+}
+
+func (f *replayFlags) hasFalseAcceptance(repetition *live.Repetition) bool {
+	return measuredReplay(repetition).HasFalseAcceptance(f.config.Plan().Speculates())
+}
+
+func measuredReplay(r *live.Repetition) *measurement.Replay {
+	return measurement.ReplayIn(r.Dir, r.Info.Live, r.Summary.Findings)
+}
+
+// fitAdvice says how to correct the prediction with the measurement in dir. dir is "" if the run was not saved.
+func (f *replayFlags) fitAdvice(dir string) string {
+	switch {
+	case dir == "":
+		return `with --out DIR, "reprise fit --requests" corrects the prediction`
+	case f.policyCommand.Command != "": // the prediction's configuration loads only with its program
+		return `"reprise fit --requests" corrects the prediction`
+	}
+
+	command := "reprise fit --requests " + shell.Quote(dir) + " --config " + shell.Quote(f.predictedDir)
+	if pools := f.config.Plan().Pools; len(pools) == 1 && pools[0].Instances > len(f.settings.Targets) {
+		command += fmt.Sprint(" --instances ", pools[0].Instances) // fit needs the count behind a single target
+	}
+	return command + " --out " + shell.Quote(fittedFileBeside(dir))
+}
+
+// fittedFileBeside names the file for a run's correction. It lies outside the run's folder, because an extra file there
+// would make --overwrite refuse the folder.
+func fittedFileBeside(dir string) string {
+	dir = filepath.Clean(dir)
+	if name := filepath.Base(dir); name == "." || name == ".." {
+		return filepath.Join(dir, "..", defaultFitFile)
+	}
+	return dir + "-" + defaultFitFile
+}
+
+// wholeLogAdvice says how to judge the whole log at the speed that its part in dir has measured.
+func (f *replayFlags) wholeLogAdvice(dir string) string {
+	if dir == "" || f.policyCommand.Command != "" {
+		return `"reprise simulate --fitted" then judges the whole log`
+	}
+
+	fitted := " --fitted " + shell.Quote(fittedFileBeside(dir))
+	if setup := f.wholeLogSetup(); setup != "" {
+		return "reprise simulate " + shell.Quote(setup) + fitted
+	}
+
+	command := "reprise simulate " + shell.Quote(f.predictedDir) + fitted +
+		" --set arrival.from_s=null --set arrival.profile=null"
+	if f.config.Metrics != (metrics.Window{}) {
+		command += " --set metrics.warm_up=null --set metrics.window_s=null"
+	}
+	if f.config.Limits.Requests != nil {
+		command += " --set limits.requests=null"
+	}
+	return command
+}
+
+// wholeLogSetup returns the replay's input if that describes the predicted fleet under the whole log, and otherwise "".
+func (f *replayFlags) wholeLogSetup() string {
+	if f.setupOfPart == "" {
+		return ""
+	}
+	base, err := config.LoadBase(config.Sources{File: f.setupOfPart})
+	if err != nil || base.Written().Arrival.FromS != nil || base.Written().Arrival.Profile != nil {
+		return ""
+	}
+
+	// Name a folder as the user would.
+	name, dir := filepath.Base(f.setupOfPart), filepath.Dir(f.setupOfPart)
+	if name == rundir.InfoFile || (name == study.ConfigFile && pathExists(filepath.Join(dir, study.RecommendationFile))) {
+		return dir
+	}
+	return f.setupOfPart
+}
+
+// selectsPart reports whether a flag only chooses the part of a log that is sent or measured.
+func selectsPart(flag config.Short) bool {
+	return slices.Contains([]string{"--from", "--duration", "--window-after"}, flag.Flag)
+}

@@ -1,0 +1,31 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/results/misses"
+)
+
+// Replay explains a replay whose prediction describes its servers. The diagnosis says what the measured times show, and
+// Speed whether the servers were as fast as predicted.
+type Replay struct {
+	*diagnose.Diagnosis
+	Speed *Speed `json:"speed"`
+}
+
+// WriteText prints the comparison with the prediction in full if that explains more than the measured times do.
+// Otherwise its verdict precedes the diagnosis.
+func (r *Replay) WriteText(w io.Writer) error {
+	lacksCause := r.Cause != nil && *r.Cause == misses.Load
+	if r.Lost == 0 && r.Judged == "calls" && (lacksCause || !r.Speed.Normal) {
+		r.Speed.Findings.Join(r.Findings...)
+		return r.Speed.WriteText(w)
+	}
+
+	err := writeParagraph(w, r.Speed.Text)
+	fmt.Fprintln(w)
+	return cmp.Or(err, r.Diagnosis.WriteText(w))
+}

@@ -1,0 +1,168 @@
+package work
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// A part that starts in the middle of a log finds empty caches and queues. So its first quarter is a warm-up, which
+// lasts at most maxColdStartS.
+const maxColdStartS = 300
+
+func coldStartS(partS float64) float64 { return min(maxColdStartS, partS/4) }
+
+// SkippedMs returns how much of a log lies before arrival.from_s. It is 0 for a peak that has not been located.
+func SkippedMs(a workload.Settings) float64 {
+	if a.FromS == nil {
+		return 0
+	}
+	seconds, _ := a.FromS.Seconds()
+	return float64(1000 * seconds)
+}
+
+// LocateStart checks that the trace allows arrival.from_s, and returns that start as a number. It returns nil if the
+// key is not set.
+func (s *Spec) LocateStart() (*setting.Start, error) {
+	from := s.Arrival.FromS
+	if from == nil {
+		return nil, nil
+	}
+	if err := s.checkStart(); err != nil {
+		return nil, startError(s.Arrival, err)
+	}
+	if *from != setting.Peak {
+		return from, nil
+	}
+
+	peak, err := s.peakStart()
+	return &peak, err
+}
+
+func startError(a workload.Settings, message *usererr.Error) error {
+	return invalid.Setting("arrival.from_s", *a.FromS, message)
+}
+
+func (s *Spec) checkStart() *usererr.Error {
+	if s.Generated != nil {
+		return usererr.Needs(usererr.This, "a request log").Because("generated traffic has no peak and no parts").
+			Remedy("Remove %s, or give a log.", usererr.This)
+	}
+
+	switch report := s.Trace.Report(); {
+	case report.Untimed > 0:
+		return usererr.Needs(usererr.This, "the arrival time of each request").
+			Remedy("Remove %s, or give a log with timestamps.", usererr.This)
+	case report.Calls != report.Tasks:
+		return usererr.New("%s applies only to independent requests, but this trace has tasks of several calls", usererr.This).
+			Remedy("Remove %s. To run some of its tasks, cut them out with reprise trace slice.", usererr.This)
+	case SkippedMs(s.Arrival) > spanMs(report):
+		return usererr.New("%s lies beyond the log, whose last request comes %s after its first",
+			usererr.This, human.Duration(spanMs(report))).
+			Remedy("Give an earlier time, or peak.")
+	}
+	return nil
+}
+
+func spanMs(report *trace.Report) float64 { return report.LastMs - report.FirstMs }
+
+// peakStart returns the start from which the measured time of the run covers the log's busiest part.
+func (s *Spec) peakStart() (setting.Start, error) {
+	durationS := *s.Arrival.Profile.DurationS
+	warmUpS := coldStartS(durationS)
+	if warmUp := s.Window.WarmUp; warmUp != nil {
+		warmUpS = min(durationS, *cmp.Or(warmUp.Seconds, new(0.0)))
+	}
+
+	toLogMs := func(runS float64) float64 { return float64(1000 * runS * s.Arrival.Speedup) }
+	latestStartMs := math.Ceil(spanMs(s.Trace.Report()) - toLogMs(durationS))
+	if latestStartMs <= 0 {
+		return setting.StartAt(0), nil
+	}
+
+	busiestMs, err := busiestStartMs(s.Trace, toLogMs(durationS-warmUpS))
+	startMs := min(latestStartMs, math.Floor(busiestMs-toLogMs(warmUpS)))
+	return setting.StartAt(max(0, startMs) / 1000), err
+}
+
+// partEndMs returns the end of the part that a log's run sends, as a time after the log's first request.
+func (s *Spec) partEndMs() float64 {
+	report := s.Trace.Report()
+	return min(report.LastMs, traceTimeAtEnd(report, s.Arrival)) - report.FirstMs
+}
+
+// coldStart returns the default warm-up of a part of a log. It is nil if the run begins with the log, so that an early
+// burst counts.
+func (s *Spec) coldStart() *metrics.WarmUp {
+	skippedMs := SkippedMs(s.Arrival)
+	if skippedMs == 0 {
+		return nil
+	}
+
+	partS := math.Round(s.partEndMs()-skippedMs) / 1000 / s.Arrival.Speedup
+	return &metrics.WarmUp{Seconds: new(coldStartS(partS))}
+}
+
+// leadInMs returns the time of the log from arrival.from_s to the first request that is sent.
+func (p *Prepared) leadInMs() float64 {
+	skippedMs := SkippedMs(p.spec.Arrival)
+	if skippedMs == 0 {
+		return 0
+	}
+	return max(0, p.Played.Report().FirstMs-p.Timed.Report().FirstMs-skippedMs)
+}
+
+// LogPart returns the part of a log that the run is to send. It is nil for a whole log, and unless the tasks start at
+// their recorded times.
+func (p *Prepared) LogPart() (*metrics.LogPart, error) {
+	spec := &p.spec
+	a := &spec.Arrival
+	isSampled := spec.Generated != nil || cmp.Or(spec.Process, a.DrawnArrivals()) != nil
+	if isSampled || a.Mode != workload.ModeTrace {
+		return nil, nil
+	}
+
+	part := &metrics.LogPart{
+		FromS: SkippedMs(*a) / 1000,
+		ToS:   math.Round(spec.partEndMs()) / 1000,
+		LogS:  math.Round(spanMs(spec.Trace.Report())) / 1000,
+	}
+	if part.FromS == 0 && part.ToS == part.LogS {
+		return nil, nil
+	}
+	if a.FromS == nil || !spec.hasDuration() {
+		return part, nil
+	}
+
+	// A stored run has its start as a number, and is still at the peak when it is repeated.
+	peak, err := spec.peakStart()
+	part.AtPeak = peak == *a.FromS
+	return part, err
+}
+
+// DescribePart adds a planned part, which may be nil, to the load in s. A run that has ended early has covered less
+// than that part, and a short window has measured less, so neither shows the peak.
+func (p *Prepared) DescribePart(planned *metrics.LogPart, s *metrics.Summary) {
+	if planned == nil {
+		return
+	}
+
+	part := *planned
+	speedup := p.Arrival.Speedup
+	if windowS := p.Window.Seconds; windowS != nil {
+		windowEndS := s.Measured.StartMs/1000 + *windowS
+		part.AtPeak = part.AtPeak && windowEndS >= *p.spec.Arrival.Profile.DurationS
+	}
+	if s.Load.Tasks < p.Played.Report().Tasks {
+		part.ToS = min(part.ToS, part.FromS+p.leadInMs()/1000+float64(s.Load.SpanS*speedup))
+		part.AtPeak = false
+	}
+	s.Load.Part = &part
+}

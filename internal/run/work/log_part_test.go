@@ -1,0 +1,162 @@
+package work
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// burst is some equal requests of a log, a second apart.
+type burst struct {
+	atS                        float64
+	requests                   int
+	promptTokens, outputTokens int32
+	sharesPrompt               bool
+}
+
+// logOf returns a log of 1,000 s that has a tiny request at each end. Its clock does not start at 0.
+func logOf(bursts ...burst) trace.Trace {
+	const firstMs = 7000
+	for _, atS := range []float64{0, 1000} {
+		bursts = append(bursts, burst{atS: atS, requests: 1, promptTokens: 1, outputTokens: 1})
+	}
+
+	var requests []*trace.Task
+	for _, b := range bursts {
+		for i := range b.requests {
+			id := fmt.Sprint(len(requests))
+			call := trace.Node{ID: id, Kind: trace.LLM, InputTokens: b.promptTokens, OutputTokens: b.outputTokens, Extends: -1}
+			if b.sharesPrompt {
+				call.Input = trace.PrivatePrompt("shared", int(b.promptTokens))
+			}
+			releaseMs := firstMs + float64(1000*(b.atS+float64(i)))
+			requests = append(requests, &trace.Task{ID: id, ReleaseMs: releaseMs, Nodes: []trace.Node{call}})
+		}
+	}
+
+	slices.SortStableFunc(requests, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	return trace.Of(trace.Header{}, requests...)
+}
+
+func preparePart(t *testing.T, log trace.Trace, settings string) (*Prepared, *metrics.LogPart) {
+	t.Helper()
+	spec := specWith(t, settings)
+	spec.Trace = log
+
+	prepared, err := Prepare(spec)
+	expect.NoError(t, err)
+	part, err := prepared.LogPart()
+	expect.NoError(t, err)
+	return prepared, part
+}
+
+const peakOf40S = `{"arrival": {"from_s": "peak", "profile": {"duration_s": 40}}}`
+
+func TestThePeakHasTheMostNewPromptAndOutputTokens(t *testing.T) {
+	peak := burst{atS: 500, requests: 10, promptTokens: 1024, outputTokens: 100}
+	for name, rival := range map[string]burst{
+		"more requests":           {requests: 25, promptTokens: 100, outputTokens: 10},
+		"more tokens, but cached": {requests: 10, promptTokens: 4096, outputTokens: 100, sharesPrompt: true},
+		"more prompt, no output":  {requests: 10, promptTokens: 2048, outputTokens: 1},
+		"more output, no prompt":  {requests: 10, promptTokens: 1, outputTokens: 200},
+	} {
+		rival.atS = 200
+
+		_, part := preparePart(t, logOf(rival, peak), peakOf40S)
+
+		expect.Equal(t, name, part, &metrics.LogPart{FromS: 490, ToS: 530, LogS: 1000, AtPeak: true})
+	}
+}
+
+func TestAPartHasItsRequestsAndItsWarmUp(t *testing.T) {
+	log := logOf(burst{atS: 500, requests: 10, promptTokens: 100, outputTokens: 100})
+	for _, c := range []struct {
+		settings, part     string
+		warmUpS, lastSentS float64
+		requests           int
+	}{
+		{settings: peakOf40S,
+			part: "the busiest 40 s*from 8m10s", warmUpS: 10, lastSentS: 19, requests: 10},
+		{settings: `{"arrival": {"from_s": 490, "profile": {"duration_s": 40}}}`,
+			part: "the busiest 40 s", warmUpS: 10, lastSentS: 19, requests: 10},
+		{settings: `{"arrival": {"from_s": "peak", "profile": {"duration_s": 40}, "speedup": 2}}`,
+			part: "the busiest 80 s*from 8m0s", warmUpS: 10, lastSentS: 14.5, requests: 10},
+		{settings: `{"arrival": {"from_s": "peak", "profile": {"duration_s": 40}}, "window": {"warm_up": {"seconds": 3}}}`,
+			part: "the busiest 40 s*from 8m17s", warmUpS: 3, lastSentS: 12, requests: 10},
+		{settings: `{"arrival": {"from_s": 504, "profile": {"duration_s": 4}}}`,
+			part: "4 s of the log's*from 8m24s", warmUpS: 1, lastSentS: 4, requests: 5},
+		{settings: `{"arrival": {"from_s": 400}}`,
+			part: "10 min of the log's", warmUpS: 150, lastSentS: 600, requests: 11},
+		{settings: `{"arrival": {"from_s": 400, "speedup": 0.25}}`,
+			part: "10 min of the log's", warmUpS: 300, lastSentS: 2400, requests: 11},
+		{settings: `{"arrival": {"profile": {"duration_s": 40}}}`,
+			part: "the first 40 s", requests: 1},
+		{settings: `{"arrival": {"from_s": "peak", "profile": {"duration_s": 2000}}}`,
+			part: "<nil>", lastSentS: 1000, requests: 12},
+	} {
+		t.Run(c.settings, func(t *testing.T) {
+			prepared, part := preparePart(t, log, c.settings)
+			length, err := prepared.Length()
+			expect.NoError(t, err)
+
+			warmUp := cmp.Or(prepared.Window.WarmUp, &metrics.WarmUp{Seconds: new(0.0)})
+			expect.Says(t, "part", fmt.Sprint(part), c.part)
+			expect.Equal(t, "warm-up", *warmUp.Seconds, c.warmUpS)
+			expect.Equal(t, "length", length, Length{Ms: 1000 * c.lastSentS, Requests: c.requests})
+		})
+	}
+}
+
+func TestABurstIsMeasuredWhereverItLies(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		atS := rapid.Float64Range(0, 980).Draw(r, "start")
+		log := logOf(burst{atS: atS, requests: 20, promptTokens: 100, outputTokens: 100})
+
+		prepared, part := preparePart(t, log, peakOf40S)
+
+		measuredFromS := part.FromS
+		if warmUp := prepared.Window.WarmUp; warmUp != nil {
+			measuredFromS += *warmUp.Seconds
+		}
+		if measuredFromS > atS+1e-9 || prepared.Played.Report().Calls < 20 || math.Abs(part.ToS-part.FromS-40) > 0.01 {
+			r.Fatalf("%+v is measured from %v s", *part, measuredFromS)
+		}
+	})
+}
+
+func TestARunThatEndsEarlyIsNotAtThePeak(t *testing.T) {
+	prepared, part := preparePart(t, logOf(burst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9}), peakOf40S)
+	summary := &metrics.Summary{Load: &metrics.Load{Tasks: 3, SpanS: 2}}
+
+	prepared.DescribePart(part, summary)
+
+	expect.Equal(t, "part", summary.Load.Part, &metrics.LogPart{FromS: 490, ToS: 502, LogS: 1000})
+}
+
+func TestTheClockOrThePaceGivesTheTimeLeft(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		length Length
+		limits workload.Limits
+		leftMs float64
+	}{
+		{name: "an open loop", length: Length{Ms: 5000, Requests: 100}, leftMs: 4000},
+		{name: "a timed loop that is over", length: Length{Ms: 500}, leftMs: 0},
+		{name: "a closed loop", length: Length{Requests: 100, Bound: AtLeast}, leftMs: 9000},
+		{name: "long pauses", length: Length{Ms: 20_000, Requests: 100, Bound: AtLeast}, leftMs: 19_000},
+		{name: "a limit on time", length: Length{Bound: AtLeast}, limits: workload.Limits{MaxSimTimeMs: new(3000.0)}, leftMs: 2000},
+		{name: "a limit on requests", length: Length{Ms: 60_000, Bound: AtMost}, limits: workload.Limits{Requests: new(30)}, leftMs: 2000},
+	} {
+		const elapsedMs, numEnded, numCalls = 1000, 10, 100
+		expect.Equal(t, c.name, c.length.LeftMs(c.limits, elapsedMs, numEnded, numCalls), c.leftMs)
+	}
+}

@@ -1,0 +1,106 @@
+package work
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// requestWork holds the tokens that a request makes a server compute.
+type requestWork struct {
+	atMs                          float64 // after the log's first request
+	newPromptTokens, outputTokens int32
+}
+
+// busiestStartMs returns the start of the period of lengthMs with the most work, as a time after the log's first
+// request. A request's work is its fraction of the log's new prompt tokens, plus its fraction of the log's output
+// tokens. No fleet enters into it, so all fleets get the same requests. Of equal periods, the first wins.
+func busiestStartMs(t trace.Trace, lengthMs float64) (float64, error) {
+	return transform.Memoize(t, fmt.Sprint("the busiest ", lengthMs), func() (startMs float64, err error) {
+		requests, err := workOfRequests(t)
+		if err != nil {
+			return 0, err
+		}
+
+		var inLog, inPeriod tokenSums
+		for _, request := range requests {
+			inLog.add(request, 1)
+		}
+
+		// The period ends a little early, so that its last request stays inside when its start is rounded.
+		const roundingMs = 1
+		maxWork := 0.0
+		first := 0
+		for last, request := range requests {
+			inPeriod.add(request, 1)
+			for ; first < last && request.atMs-requests[first].atMs > lengthMs-roundingMs; first++ {
+				inPeriod.add(requests[first], -1)
+			}
+
+			if work := inPeriod.fractionsOf(inLog); work > maxWork {
+				maxWork = work
+				startMs = requests[first].atMs
+			}
+		}
+		return startMs, nil
+	})
+}
+
+type tokenSums struct{ newPromptTokens, outputTokens int64 }
+
+func (s *tokenSums) add(request requestWork, times int64) {
+	s.newPromptTokens += times * int64(request.newPromptTokens)
+	s.outputTokens += times * int64(request.outputTokens)
+}
+
+// fractionsOf adds the fractions that s has of both totals.
+func (s *tokenSums) fractionsOf(total tokenSums) float64 {
+	return float64(s.newPromptTokens)/float64(max(1, total.newPromptTokens)) +
+		float64(s.outputTokens)/float64(max(1, total.outputTokens))
+}
+
+// workOfRequests lists a log's requests in their order. A prompt token is new unless an unlimited cache would have it.
+func workOfRequests(t trace.Trace) ([]requestWork, error) {
+	report := t.Report()
+	requests := make([]requestWork, 0, report.Calls)
+	cache := unlimitedCache{isCached: map[token.Key]bool{}}
+
+	err := trace.Each(t, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			if call := &task.Nodes[i]; call.Kind == trace.LLM {
+				requests = append(requests, requestWork{
+					atMs:            task.ReleaseMs - report.FirstMs,
+					newPromptTokens: max(0, call.InputTokens-cache.add(call)),
+					outputTokens:    call.OutputTokens,
+				})
+			}
+		}
+		return nil
+	})
+	return requests, err
+}
+
+// unlimitedCache remembers every prefix. Its blocks are large, so that a day's log takes little memory.
+type unlimitedCache struct {
+	isCached  map[token.Key]bool
+	keyBuffer []token.Key
+}
+
+// add caches a call's prompt and output, and returns how many of their tokens were cached before.
+func (c *unlimitedCache) add(call *trace.Node) (cachedTokens int32) {
+	const blockTokens = 256
+	prompt := tasks.SaltedPrompt(call)
+	if prompt == nil {
+		return 0
+	}
+
+	c.keyBuffer = prompt.Extend(prompt.Len(), call.Output).Keys(c.keyBuffer[:0], blockTokens)
+	numCached := len(c.keyBuffer)
+	for ; numCached > 0 && !c.isCached[c.keyBuffer[numCached-1]]; numCached-- {
+		c.isCached[c.keyBuffer[numCached-1]] = true
+	}
+	return int32(numCached * blockTokens)
+}

@@ -1,0 +1,50 @@
+package measurement
+
+import (
+	"path/filepath"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// Replay is what the folder of a replay says about the worth of its times.
+type Replay struct {
+	*rundir.Live
+	Findings metrics.Findings
+
+	acceptedDrafts bool
+}
+
+// ReplayIn describes a replay. dir is "" if it wrote no files.
+func ReplayIn(dir string, info *rundir.Live, findings metrics.Findings) *Replay {
+	replay := &Replay{Live: info, Findings: findings}
+	if dir != "" {
+		text, _ := textfile.ReadFile(filepath.Join(dir, rundir.LiveFile)) // without it, no drafts are known
+		replay.acceptedDrafts = gjson.GetBytes(text, "drafts.accepted_tokens").Int() > 0
+	}
+	return replay
+}
+
+// HasFalseAcceptance reports whether servers with speculative decoding got made-up prompts. speculates is what their
+// configuration says.
+func (r *Replay) HasFalseAcceptance(speculates bool) bool {
+	return r.MadeUpPrompts && (speculates || r.acceptedDrafts)
+}
+
+// Distortion says why the times of the replay called name are not those of its servers' forward passes, or returns nil.
+func (r *Replay) Distortion(name string, speculates bool) *usererr.Error {
+	switch {
+	case r.Findings.Has("buffered_stream"):
+		return usererr.New("the streams of %s were buffered, which would be mistaken for faster forward passes", name).
+			Remedy("Turn off the proxy's buffer, or give --target the server itself, and measure again.")
+	case r.HasFalseAcceptance(speculates):
+		return usererr.New("%s does not show the speed of a server that uses speculative decoding", name).
+			Because("its prompts were made up, and random tokens give a false acceptance rate").
+			Remedy("Use a request log, or a benchmark with your own prompts.")
+	}
+	return nil
+}

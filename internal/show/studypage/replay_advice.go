@@ -1,0 +1,57 @@
+package studypage
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/shell"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// ReplayCommand returns the command that tests the fleet in dir under its load, which may be nil. Of a long log it sends
+// only the peak.
+func ReplayCommand(dir string, load *metrics.Load) string {
+	command := "reprise replay " + shell.Quote(dir) + " --target URL"
+	if isLongLog(load) {
+		command += " --from peak --duration 10m --out peak"
+	}
+	return command
+}
+
+func isLongLog(load *metrics.Load) bool {
+	const maxWholeLogS = 20 * 60
+	if load == nil {
+		return false
+	}
+	atRecordedTimes := load.Users == nil && load.Concurrency == nil && load.Rate == nil && load.Assumed == nil
+	return atRecordedTimes && load.SingleCalls && load.SpanS > maxWholeLogS
+}
+
+// PeakCheck returns the advice to replay the peak of a long log on the fleet in dir. It returns nil for other traffic.
+func PeakCheck(r *study.Recommendation, dir string) []page.Table {
+	needsProgram := func(d metrics.Deployment) bool { return d.Router == routing.Program }
+	if r.Best == nil || dir == "" || !isLongLog(r.Best.Load) || slices.ContainsFunc(r.Best.Deployments, needsProgram) {
+		return nil
+	}
+	return []page.Table{{
+		Title:   "After the launch, check the fleet at the log's peak:",
+		Command: ReplayCommand(dir, r.Best.Load),
+	}}
+}
+
+// BestRow returns the trial that a sweep's page presents, and its name. The row is nil if no trial passes.
+func BestRow(s *study.Sweep) (row *study.Row, name string) {
+	records := SweepRecords(s)
+	passing := withoutSuperseded(s, lists.Filter(records, meetsSLO))
+	if len(passing) == 0 {
+		return nil, ""
+	}
+
+	best, _ := bestTrial(s.Axes, passing)
+	index := slices.IndexFunc(records, func(r study.Record) bool { return maps.Equal(r, best) })
+	return &s.Rows.Rows[index], recordName(s.Axes, best)
+}

@@ -1,0 +1,63 @@
+package live
+
+import (
+	"github.com/reprise-sim/reprise/internal/results/shortanswer"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// lengthCheck applies the rule of package shortanswer to the rows of a repetition, before they are counted.
+type lengthCheck struct {
+	acceptsAnyLength bool // the user has asked not to force outputs
+	lengthsForced    bool
+	count            shortanswer.Count
+
+	// If lengths are not forced, only the whole run shows whether short answers miss. Rows are counted in their order,
+	// so all from the first short one wait here for the run's end.
+	undecidedRows []endedRow
+}
+
+// endedRow is a row of per_request.csv.
+type endedRow struct {
+	metrics.Row
+	live *rundir.LiveCall
+}
+
+// AcceptsAnyLength reports whether the settings ask not to force outputs. Short answers then do not miss the SLO.
+func (s *Settings) AcceptsAnyLength() bool { return s.Force == force.None || s.Tokens == TokensNone }
+
+// holds takes the next row, and reports whether it must wait for the run's end.
+func (c *lengthCheck) holds(r *metrics.Row, live *rundir.LiveCall) bool {
+	c.count.Add(r)
+	if c.acceptsAnyLength || c.lengthsForced || c.count.NumShort == 0 {
+		return false
+	}
+	c.undecidedRows = append(c.undecidedRows, endedRow{*r, live})
+	return true
+}
+
+// mark gives a row its reason, if its answer is short and misses the SLO for that.
+func (c *lengthCheck) mark(r *metrics.Row) {
+	if !c.acceptsAnyLength && shortanswer.IsShort(r) && c.count.Misses(c.lengthsForced) {
+		r.Reason = metrics.ShortAnswer
+	}
+}
+
+// addFindings names much missing work that does not count as misses. The summary itself reports the answers that do.
+func (c *lengthCheck) addFindings(findings *metrics.Findings) {
+	count := &c.count
+	lacksQuarter := count.NumShort > 0 && 4*count.OutputTokens < 3*count.RequestedTokens
+	if !lacksQuarter || findings.Has("short_answers") {
+		return
+	}
+
+	weight := metrics.Caution
+	if c.acceptsAnyLength && !count.Misses(false) {
+		weight = metrics.Note
+	}
+	findings.AddAtMost(weight, "short_answers",
+		"The outputs have only %s of the tokens that were asked for, because their lengths were not forced: answers of full length would take longer.",
+		human.Percent(float64(count.OutputTokens)/float64(count.RequestedTokens)))
+}
