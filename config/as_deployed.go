@@ -19,6 +19,11 @@ func (b *Base) AsDeployed() (*Base, error) {
 		return b, nil
 	}
 
+	if b.config.engineFlags.given != nil {
+		b = b.clone()
+		b.config.dropEngineFlags("engine", "latency")
+	}
+
 	var keysToUnset []string
 	var keptArgs Sources
 	for _, l := range b.config.keyTracker.Leaves() {
@@ -64,7 +69,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 	}
 
 	cfg.applyArguments(&keptArgs)
-	cfg.applyDescriptions()
+	cfg.applyDependentInputs()
 	return next, cfg.keyTracker.Err()
 }
 

@@ -167,7 +167,9 @@ func (c *Config) trafficFindings() (findings metrics.Findings) {
 	}
 	for _, key := range keys.Diff(Defaults().Trace, c.Trace) {
 		if !slices.Contains(trafficKeys, key) {
-			findings.Join(metrics.NoEffect(c.nameOf("trace."+key), "the traffic is assumed, so no trace is read"))
+			reason := "the traffic is assumed, so no trace is read" +
+				textIf(key == "block_size", ", and only engine.block_size sizes the blocks of the KV cache")
+			findings.Join(metrics.NoEffect(c.nameOf("trace."+key), reason))
 		}
 	}
 	return findings

@@ -55,6 +55,10 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	next := b.clone()
 	cfg := next.config
 	for _, assignment := range set {
+		if from, text := assignment.Argument(); cfg.takeEngineFlag(keys.Origin{At: from, Kind: keys.Varied}, text) {
+			continue
+		}
+
 		// A snapshot of the origins later shows which keys an assignment from a file has set.
 		before := cfg.keyTracker
 		if assignment.File() != "" {
@@ -77,13 +81,14 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 		})
 	}
 
-	cfg.applyDescriptions()
+	cfg.applyDependentInputs()
 	return next, cfg.keyTracker.Err()
 }
 
 // Without returns a copy of b in which the keys are not set.
 func (b *Base) Without(paths ...string) *Base {
 	next := b.clone()
+	next.config.dropEngineFlags(paths...)
 	for _, path := range paths {
 		next.config.keyTracker.Forget(path)
 		next.config.resetValue(path)

@@ -442,17 +442,11 @@ func (r *fleetReader) replacesRouter(role string) bool {
 
 // applySetting applies a pool's setting: to the common key if all pools agree, and otherwise to the pool's own.
 func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
-	poolsDiffer := slices.ContainsFunc(r.settingsByPool, func(settings []servercmd.Setting) bool {
-		return !slices.ContainsFunc(settings, func(other servercmd.Setting) bool {
-			return other.Key == s.Key && other.Value == s.Value
-		})
-	})
-
 	key := s.Key
 	switch perPoolKey := poolKey(r.fleet.Pools[poolIndex].Role, key); {
 	case key == numInstancesKey, keys.Within(key, "cluster.scaling") && !r.sharesAutoscaler:
 		key = perPoolKey
-	case !poolsDiffer, r.isOverridden(key):
+	case !r.poolsDifferIn(s), r.isOverridden(key):
 	case perPoolKey != key:
 		key = perPoolKey
 	case poolIndex == 0 && keys.Within(key, servercmd.StoreKey): // only the prefill pool uses a store
@@ -469,6 +463,15 @@ func (r *fleetReader) applySetting(poolIndex int, s servercmd.Setting) {
 
 	r.config.keyTracker.SetAs(keys.Server, strings.TrimSpace(r.sourceName+" "+s.Flag), key+"="+s.Value)
 	r.record.Keys = append(r.record.Keys, key)
+}
+
+// poolsDifferIn reports whether some pool lacks a setting.
+func (r *fleetReader) poolsDifferIn(s servercmd.Setting) bool {
+	return slices.ContainsFunc(r.settingsByPool, func(settings []servercmd.Setting) bool {
+		return !slices.ContainsFunc(settings, func(other servercmd.Setting) bool {
+			return other.Key == s.Key && other.Value == s.Value
+		})
+	})
 }
 
 // setsCache reports whether the servers of a pool have a cache tier.

@@ -9,6 +9,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/synonyms"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
@@ -23,6 +24,9 @@ func Help(key string) (string, error) {
 
 	// The key may be typed with hyphens, with a list index, or as an alias.
 	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").Replace(strings.ToLower(key))
+	if _, role, common := tunable.Split(name); role != "" && withinAny(common, "engine", "latency") && strings.Contains(common, ".") {
+		name = common // a pool's own section has the common keys
+	}
 	suffix, aliasedKey := "."+name,
 		cmp.Or(keysByAlias()[name], keysByAlias()["engine."+name], keysByAlias()["sla."+name])
 

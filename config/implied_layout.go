@@ -45,7 +45,7 @@ func (c *Config) layoutOffers(starting []int, widest int) (offers []deploy.Layou
 	if starting == nil {
 		if stages, _ := c.trySizes(tunable.PipelineParallel, []int{ownedGPUs}); stages != nil && widest < ownedGPUs {
 			return []deploy.LayoutOffer{{
-				Flags:   fmt.Sprint("--set ", tunable.PipelineParallel, "=", ownedGPUs),
+				Flags:   fmt.Sprint(tunable.Setter(tunable.PipelineParallel), ownedGPUs),
 				Purpose: "for a pipeline stage on each",
 			}}
 		}

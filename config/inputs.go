@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
@@ -170,8 +171,8 @@ func flagOfInput(key string) string {
 	if keys.Within(key, "trace.path") {
 		return "--trace"
 	}
-	if flag, ok := map[string]string{"latency.path": "--fitted", "latency.gpu": "--gpu", "latency.model_name": "--model"}[key]; ok {
-		return flag
+	if flag := tunable.FlagFor(key); flag.Name != "" {
+		return "--" + flag.Name
 	}
 	return "--set " + key
 }

@@ -115,7 +115,7 @@ func readSources(sources Sources) (*Config, error) {
 	}
 	cfg.assignRoles()
 	cfg.applyArguments(&sources)
-	cfg.applyDescriptions()
+	cfg.applyDependentInputs()
 	if sources.LikeServer != nil && cfg.keyTracker.Err() == nil {
 		if err := cfg.applyRecordedServer(sources.LikeServer); err != nil {
 			return nil, fmt.Errorf("--like-server: %w", err)
@@ -128,6 +128,11 @@ func readSources(sources Sources) (*Config, error) {
 func (c *Config) applyArguments(s *Sources) {
 	capped := c.Arrival.Capped()
 	for _, short := range s.Short {
+		_, value, _ := strings.Cut(short.Set, "=")
+		if c.takeEngineFlag(keys.Origin{At: short.Flag, Kind: keys.Flag}, value) {
+			continue
+		}
+
 		if short.Varied {
 			c.keyTracker.SetAs(keys.Varied, short.Flag, short.Set)
 		} else if !short.UnlessCapped || !capped {

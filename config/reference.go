@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/synth"
 )
@@ -35,6 +36,7 @@ const referenceHead = `# Configuration
 A configuration is a YAML file. 'reprise help config KEY' describes a key and its type.
 
 - Where values are listed, the default is bold. A default in words applies while the key is unset or null.
+- A [flag](commands.md) beside a key is short for it.
 - A key without a default is unset. The suffixes '_ms', '_us' and '_s' are units.
 - Keys that end in 'gbps' count gigabytes per second, and those in '_gib' gibibytes. Both also take a unit: '25GB/s', '200Gbit/s', '2TB'.
 - Under 'engine' you may write the [names](deploy.md) of vLLM and SGLang, such as 'data_parallel_size' or 'kv_cache_dtype'.
@@ -61,7 +63,7 @@ func (h sectionHeading) link(name string) string {
 }
 
 // referenceRow describes a key. The rows with a condition have a table of their own.
-type referenceRow struct{ condition, key, defaultValue, doc string }
+type referenceRow struct{ condition, key, flag, defaultValue, doc string }
 
 // writeSection writes the tables of a section, followed by its subsections.
 func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
@@ -110,6 +112,7 @@ func (p *referencePage) writeSection(sectionKeys []keys.Key, isTopLevel bool) {
 func (p *referencePage) writeTables(rows []referenceRow) {
 	tables := map[string][]referenceRow{}
 	for _, r := range rows {
+		r.flag = textIf(p.prefix == "", r.flag) // the table of flags has no keys of synthetic traces
 		tables[r.condition] = append(tables[r.condition], r)
 	}
 	for _, condition := range slices.Sorted(maps.Keys(tables)) {
@@ -125,14 +128,14 @@ func (p *referencePage) writeTable(rows []referenceRow) {
 	if !slices.ContainsFunc(rows, func(r referenceRow) bool { return r.defaultValue != "" }) {
 		p.WriteString("\n| key | meaning |\n|---|---|\n")
 		for _, r := range rows {
-			fmt.Fprintf(p, "| `%s` | %s |\n", r.key, escapeCell(r.doc))
+			fmt.Fprintf(p, "| `%s`%s | %s |\n", r.key, r.flag, escapeCell(r.doc))
 		}
 		return
 	}
 
 	p.WriteString("\n| key | default | meaning |\n|---|---|---|\n")
 	for _, r := range rows {
-		fmt.Fprintf(p, "| `%s` | %s | %s |\n", r.key, escapeCell(r.defaultValue), escapeCell(r.doc))
+		fmt.Fprintf(p, "| `%s`%s | %s | %s |\n", r.key, r.flag, escapeCell(r.defaultValue), escapeCell(r.doc))
 	}
 }
 
@@ -144,6 +147,10 @@ func rowOf(k *keys.Key, parent string) referenceRow {
 		defaultValue: defaultInWords(k),
 		doc:          k.Tag.Get("doc"),
 	}
+	if flag := tunable.FlagFor(k.Path); flag.ReplacesSet() {
+		row.flag = " (`--" + flag.Name + "`)"
+	}
+
 	plainDefault := row.defaultValue
 	if plainDefault == "" {
 		for _, unset := range []string{"null", "empty"} {

@@ -132,7 +132,7 @@ If you simulate both sides on the same several traces or seeds, the cost gets an
 
 Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 		Example: `  reprise simulate examples/hardware.yaml --out base
-  reprise simulate examples/hardware.yaml --set cluster.num_instances=8 --out new
+  reprise simulate examples/hardware.yaml --instances 8 --out new
   reprise compare base -- new
   reprise compare base -- new --md --strict`,
 		RunE: f.run,

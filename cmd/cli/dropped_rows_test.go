@@ -74,6 +74,7 @@ var flagValues = map[string]string{
 	"--gpu": "h200-sxm", "--model": "qwen3-8b", "--tp": "2", "--dp": "2", "--ep": "2", "--engine": "sglang", "--weights": "fp8", "--kv-cache-dtype": "fp8",
 	"--instances": "3", "--router": "session_affinity", "--price": "3", "--usd-per-gpu-hour": "3", "--seed": "7", "--fitted": "fit.json",
 	"--server-command": "vllm serve meta-llama/Llama-3.1-8B-Instruct --max-num-seqs 1", "--deployment": "pods.yaml", "--workload": "chat",
+	"--max-model-len": "3000", "--prefill-instances": "1", "--decode-instances": "2", "--prefill-tp": "2", "--decode-tp": "2",
 	"--config": "seqs.yaml", "--set": "latency.speedup=0.7", "--like-server": "", "--on-unroutable": "reject", "--policy-timeout": "9s",
 
 	"--trace": "u.csv", "--arrival": "constant", "--concurrency": "4", "--cv": "3", "--limit": "20", "--rate": "3", "--scale": "1.5", "--speedup": "1.5",
@@ -98,7 +99,7 @@ var flagValues = map[string]string{
 
 	"--context": "40", "--date": "2020-01-02", "--on-refused": "reject", "--template": "plain.jinja", "--experts": "256", "--ranks": "4", "--profile": "o/profile.json",
 	"--all2all-backend": "deepep_low_latency", "--calibration": "off", "--dcp": "2", "--decodes": "8@100", "--draft-method": "ngram", "--drafts": "2",
-	"--gpu-memory-utilization": "0.5", "--max-num-batched-tokens": "32768", "--max-num-seqs": "64", "--no-padding": "", "--pp": "2", "--prefill": "512@0",
+	"--gpu-memory-utilization": "0.5", "--max-num-batched-tokens": "1024", "--max-num-seqs": "1", "--no-padding": "", "--pp": "2", "--prefill": "512@0",
 	"--rank": "prefill=512@0", "--routing": "uniform", "--family": "mixtral", "--name": "other", "catalog add --to": "o/own.csv", "latency show --tp": "4",
 
 	"--thorough": "", "--experts-from": "examples/moe/text.jsonl", "--two-batch-overlap": "", "recommend --users": "1", "recommend --max-gpus": "2", "simulate blocks --format": "csv", "fit summary --concurrency": "8",

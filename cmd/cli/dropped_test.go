@@ -216,7 +216,7 @@ func (c *oneChange) changeAll(b base) {
 	hasSet := flags.Lookup("set") != nil && b.name != "trace generate" // that one has keys of its own
 	flags.VisitAll(func(f *pflag.Flag) {
 		needsServer := b.name == "sweep" && replay.Lookup(f.Name) != nil && recommend.Lookup(f.Name) == nil
-		if b.takes("--"+f.Name) && !needsServer {
+		if b.takes("--"+f.Name) && !needsServer && !isOtherToolsFlag(f) { // those have laws of their own
 			c.flag(b, f, hasSet)
 		}
 	})

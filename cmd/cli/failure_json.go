@@ -168,6 +168,9 @@ func problemsOf(err error) (problems []study.Problem) {
 		problems[0].Advice = e.message.Advice()
 		return problems
 	case *keys.Problem:
+		if flag := flagInLocation(e.Key); flag != "" { // an engine's flag that has set no key
+			return []study.Problem{{Flag: flag, Text: e.Text}}
+		}
 		return []study.Problem{{
 			Key:    e.Key,
 			Flag:   flagInLocation(e.At),

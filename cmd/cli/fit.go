@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -10,9 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/input"
@@ -71,11 +74,11 @@ Exit codes: 0 success, 1 the fit or the measurement failed, 2 bad input, or the 
 the deployment that you described, 130 interrupted.`,
 		Example: `  reprise fit --requests examples/gateway.csv --gpu h100-sxm --model llama-3.1-70b --tp 4 --instances 4 --router session_affinity --out mine.json
   reprise simulate examples/gateway.csv --gpu h100-sxm --model llama-3.1-70b --tp 8 --fitted mine.json
-  reprise simulate examples/mooncake.yaml --set limits.requests=200 --set output.passes=true --out measured
+  reprise simulate examples/mooncake.yaml --limit 200 --set output.passes=true --out measured
   reprise fit measured --out model.json
-  reprise simulate examples/mooncake.yaml --fitted model.json --set limits.requests=50
-  reprise simulate examples/hardware.yaml --set limits.requests=200 --set latency.request_us=12000 --out slow
-  reprise simulate examples/hardware.yaml --set limits.requests=200 --set latency.request_us=12000 --set arrival.speedup=8 --out fast
+  reprise simulate examples/mooncake.yaml --fitted model.json --limit 50
+  reprise simulate examples/hardware.yaml --limit 200 --set latency.request_us=12000 --out slow
+  reprise simulate examples/hardware.yaml --limit 200 --set latency.request_us=12000 --speedup 8 --out fast
   reprise fit --requests slow fast --gpu h100-sxm --model llama-3.1-8b --out requests.json`,
 		RunE: f.run,
 	}
@@ -95,20 +98,9 @@ the deployment that you described, 130 interrupted.`,
 // addServerFlags adds the flags that describe measured servers, their load and their files.
 func (f *fitFlags) addServerFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	s := &f.settings
-
 	flags.StringVar(&f.configFile, "config", "", "configuration `FILE` of the servers (default: a simulation's own)")
-	flags.StringVar(&s.GPU, "gpu", "", "`GPU` of the measured server, from the catalogue or a .csv file")
-	flags.StringVar(&s.ModelName, "model", "", "language `MODEL` that it served, from the catalogue or a config.json")
-	flags.StringVar(&s.Weights, "weights", "",
-		"number `FORMATS` of the weights, such as fp8; default: the checkpoint's")
-	flags.StringVar(&s.KVCache, "kv-cache-dtype", "",
-		"number `FORMAT` of the KV cache; default: the checkpoint's or the engine's")
-	flags.StringVar(&s.Engine, "engine", "vllm", "engine `PRESET` for host time and CUDA graphs, as in latency.engine")
-
-	flags.IntVar(&f.deployment.TensorParallel, "tp", 1, "tensor parallel size: GPUs per data-parallel rank")
-	flags.IntVar(&f.deployment.DataParallel, "dp", 1, "attention data-parallel ranks")
-	flags.IntVar(&s.ExpertGPUs, "ep", 0, "expert-parallel ranks")
+	flags.StringVar(&f.settings.Engine, "engine", "vllm",
+		"engine `PRESET` for host time and CUDA graphs, as in latency.engine")
 	f.correction.add(cmd)
 }
 
@@ -151,7 +143,7 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 
-	if err := f.correction.checkUnset(cmd); err != nil {
+	if err := cmp.Or(f.correction.checkUnset(cmd), f.readPassFlags(cmd.Flags())); err != nil {
 		return err
 	}
 	if f.settings.GPU == "" {
@@ -159,6 +151,33 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 			"weights", "kv-cache-dtype", "engine", "tp", "dp", "ep")
 	}
 	return f.runPassLogs(cmd.Context(), cmd.OutOrStdout(), args)
+}
+
+// passFitFlags are the flags of the table that a fit of forward passes takes.
+var passFitFlags = []string{"gpu", "model", "weights", "kv-cache-dtype", "tp", "dp", "ep"}
+
+// readPassFlags copies [passFitFlags] into the settings of the latency model.
+func (f *fitFlags) readPassFlags(flags *pflag.FlagSet) (err error) {
+	text := func(name string) string { return flags.Lookup(name).Value.String() }
+	size := func(name string, byDefault int) int {
+		if !flags.Changed(name) {
+			return byDefault
+		}
+		number, parseErr := strconv.ParseInt(text(name), 0, 0)
+		if parseErr != nil {
+			err = usererr.Invalid("--"+name, text(name), "a whole number")
+		}
+		return int(number)
+	}
+
+	f.settings.GPU = text("gpu")
+	f.settings.ModelName = text("model")
+	f.settings.Weights = weightsOfFlag(text("weights"), text("model"))
+	f.settings.KVCache = text("kv-cache-dtype")
+	f.settings.ExpertGPUs = size("ep", 0)
+	f.deployment.TensorParallel = size("tp", 1)
+	f.deployment.DataParallel = size("dp", 1)
+	return err
 }
 
 // runPassLogs fits a latency model to the forward passes in --pass-log and in the passes.jsonl of the runs.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
@@ -29,12 +30,14 @@ type correctionFlags struct {
 	requestFitFlags []string // names of the flags that a fit of forward passes rejects
 }
 
-// add defines the flags of a correction. cmd must already have the flags that every kind of fit takes.
+// add defines the flags of a correction.
 func (f *correctionFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	endGroup := beginGroup(cmd, systemGroup)
-	f.keyFlags.defineFlags(flags, tunable.FlagNamed("instances"), tunable.FlagNamed("router"))
-	f.keyFlags.addServers(flags)
+	f.keyFlags.defineFlags(flags, lists.Filter(tunable.FlagsIn(tunable.Fleet), func(row tunable.Flag) bool {
+		return row.Key != tunable.Price && row.Key != tunable.Seed
+	})...)
+	f.keyFlags.addServers(cmd)
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	addCompletion(cmd, "router", oneOf(routerNames()...))
 	addCompletion(cmd, "set", keyCompletions(config.Defaults()))
@@ -51,13 +54,10 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 	f.keyFlags.addTraceFlags(cmd)
 
 	f.requestFitFlags = []string{"server-command", "deployment", "workload", "set"}
-	for _, k := range f.keyFlags.shortFlags {
-		f.requestFitFlags = append(f.requestFitFlags, k.Name)
-	}
-
-	// The model flags are appended last so that they stay out of requestFitFlags: every kind of fit takes them.
-	for _, name := range []string{"gpu", "model", "weights", "kv-cache-dtype", "tp", "dp", "ep"} {
-		f.keyFlags.shortFlags = append(f.keyFlags.shortFlags, tunable.FlagNamed(name))
+	for _, row := range f.keyFlags.shortFlags {
+		if !slices.Contains(passFitFlags, row.Name) {
+			f.requestFitFlags = append(f.requestFitFlags, row.Name)
+		}
 	}
 }
 

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // parseAxis parses the KEY=VALUES argument of --vary or --also. In place of the key, it accepts the name of a flag that
@@ -15,6 +17,12 @@ func parseAxis(flag, argument string) (keys.Axis, error) {
 	location := flag + " " + argument
 	name, values, _ := strings.Cut(argument, "=")
 	name = strings.TrimPrefix(name, "--")
+
+	if name == "isl" || name == "osl" {
+		return keys.Axis{}, usererr.New("%s cannot vary %s alone", flag, name).OfFlag(flag).
+			Remedy("Give sweep both --isl and --osl, with a list in either, or vary the mean: %s %s=%s",
+				flag, tunable.FlagNamed(name).Name, values)
+	}
 
 	variesTraceSection := name == "trace" && strings.Contains(values, "{")
 	if row := tunable.FlagNamed(name); row.Key != "" && !variesTraceSection {
@@ -31,15 +39,18 @@ func parseAxis(flag, argument string) (keys.Axis, error) {
 // axisOfFlag returns the axis of a flag's key, for a list of values as the flag takes them.
 func axisOfFlag(location string, row tunable.Flag, list string) (keys.Axis, error) {
 	axis, err := keys.ParseAxis(location, row.Key+"="+list)
-	if err != nil || row.Kind == tunable.Number || row.Kind == tunable.Text { // in a list, these are YAML already
+	if row.Group == tunable.OfEngine && "--"+row.Name != tunable.FlagNamedAfter(row.Key) {
+		axis.Name = row.Name // its values are not those of the key
+	}
+	isYAML := slices.Contains([]tunable.ValueKind{tunable.Number, tunable.Switch, tunable.Text}, row.Kind)
+	if err != nil || isYAML {
 		return axis, err
 	}
 
 	for i, typed := range axis.Values {
 		assignments, err := assignmentsOf(row, typed.Label)
 		if err != nil {
-			name, _, _ := strings.Cut(location, "=")
-			return axis, blameFlag(name, err)
+			return axis, blameFlag(strings.TrimRight(strings.TrimSuffix(location, list), "= "), err)
 		}
 
 		converted := keys.Value{Label: typed.Label}

@@ -31,7 +31,7 @@ func explainFlagError(cmd *cobra.Command, args []string, err error) error {
 	case *pflag.ValueRequiredError:
 		return missingValueError(e.GetFlag())
 	case *pflag.InvalidValueError:
-		return offerVary(cmd, e, invalidValueError(e))
+		return invalidValueError(e)
 	case *pflag.InvalidSyntaxError:
 		name, _, _ := strings.Cut(e.GetSpecifiedFlag(), "=") // the value may be a secret
 		return usererr.New("%q is not a valid flag", name).
@@ -139,6 +139,9 @@ func withOtherUnknownFlags(message *usererr.Error, cmd *cobra.Command, args []st
 
 		name = strings.ReplaceAll(name, "_", "-")
 		if remedy := foreignFlagRemedy(cmd, name); remedy != "" && cmd.Flags().Lookup(name) == nil {
+			if remedy == foreignFlagRemedy(cmd, firstName) {
+				remedy = "The same applies."
+			}
 			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else if closest := closestFlag(cmd, name); closest != nil {
 			message = message.Remedy("%s is unknown too%s%s",

@@ -79,7 +79,7 @@ func flagForKey(flags *pflag.FlagSet, key string) string {
 		// The latency model names its settings without their sections.
 		isKey := slices.Contains([]string{key, "engine." + key, "latency." + key}, row.Key)
 		isSection := strings.HasPrefix(key, "arrival.") && row.Covers(key)
-		if (isKey || isSection) && flags.Lookup(row.Name) != nil {
+		if (isKey || isSection) && !row.IsHidden() && flags.Lookup(row.Name) != nil {
 			return row.Name
 		}
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +16,16 @@ import (
 // foreignFlags holds remedies for the flags of other tools, where the help of our equivalent flag would not say enough.
 // A row applies if theirs lists the unknown flag and the command has the flag in ours. The first such row is used.
 var foreignFlags = []struct{ ours, theirs, remedy string }{
+	{"burstiness", "random-input-len random-output-len",
+		"Use --isl and --osl for fixed lengths, as in vLLM's benchmark. SGLang's takes them as maxima: give their means as --input and --output."},
+	{"server-command", "dp-size enable-dp-attention attn-dp-size", servercmd.SGLangDPRemedy},
+	{"server-command", "dtype", "Give it inside --server-command. To quantize the weights, use --weights."},
+	{"prefill-instances", disaggregationFlags, "Give the sizes of both pools, such as --prefill-instances 1 --decode-instances 2."},
+	{"borders", bucketFlags, "Use --borders LENGTHS or --borders auto. " + bucketExample},
+	{"server-command", bucketFlags, "To find pools for short and long prompts, use reprise recommend --borders auto. " + bucketExample},
+	{"server-command", "draft-model speculative-model num-speculative-tokens acceptance-rate speculative speculative-decoding",
+		"Describe it with --set and the keys of engine.speculative: method, num_speculative_tokens and acceptance. No method runs a separate draft model; eagle is the nearest."},
+	{"tools", "no-wait no-tools skip-tools no-delay no-think", "Use --tools none to skip the tools' times, and --think none to skip the think times."},
 	{"cv", "burstiness vllm-burstiness arrival-smoothness",
 		"Give its value to arrival.smoothness, as in --arrival gamma --set arrival.smoothness=0.5"},
 	{"speedup", "fixed-schedule self-timed",
@@ -30,7 +39,7 @@ var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{"window-after", "warmup-duration", "Use --window-after with a unit, such as --window-after 30s."},
 	{"input", "dataset-name public-dataset",
 		"Name the dataset's file, or describe random prompts: --input 1000 --output 200"},
-	{"target", "base-url url u host port server upstream", "Use --target URL, such as --target " + exampleURL},
+	{"target", "u host port server upstream", "Use --target URL, such as --target " + exampleURL},
 	{"target", "endpoint custom-endpoint endpoint-type",
 		"Remove it: --target takes the server's URL, and Reprise chooses the endpoint."},
 	{"target", "api-key", "Put the key in the environment variable " + apiKeyVariable + "."},
@@ -44,7 +53,7 @@ var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{"arrival", "html svg plot report",
 		"Save the results with --out DIR, and then give that folder to reprise report."},
 	{"arrival", "csv", "Use --out DIR, which gets the results as CSV files."},
-	{"listen", "host port", "Use --listen HOST:PORT, such as --listen 127.0.0.1:8080."},
+	{"listen", "host", "Use --listen HOST:PORT, such as --listen 127.0.0.1:8080."},
 	{"decodes", synonyms.BatchSize + " concurrency num-seqs",
 		"Use --decodes N@CONTEXT, such as --decodes 32@1024 for a batch of 32."},
 	{
@@ -54,11 +63,18 @@ var foreignFlags = []struct{ ours, theirs, remedy string }{
 	{"decodes", "output output-len output-tokens osl", "Remove it: the times are those of one forward pass."},
 }
 
+const (
+	disaggregationFlags = "disagg disaggregate disaggregated disaggregation pd"
+	bucketFlags         = "bucket buckets borders bucket-bounds bucket-boundaries length-buckets num-buckets"
+	bucketExample       = "To set their bounds and sizes yourself, follow examples/buckets/buckets.yaml, which reprise init writes."
+)
+
 // commandRemedies is like [foreignFlags], but each row applies to one command. It is searched first.
 var commandRemedies = []struct{ command, theirs, remedy string }{
 	{"fleet", "min max min-replicas max-replicas min-instances max-instances",
 		"Use --instances MIN..MAX, such as --instances 1..8."},
 	{"recommend", "max-replicas max-instances", "Use --max-gpus N, which counts the GPUs of all instances."},
+	{"recommend", disaggregationFlags, "Remove it: the search tries prefill and decode pools anyway, and --thorough also sizes them if they cost more."},
 	{"compare", "base baseline new candidate against", "Name the runs without flags: reprise compare BASE NEW"},
 	{"compare", "format out output o", "Choose --md, --csv or --json, and add > FILE to save the output."},
 	{"report", "output output-file o", "Use --html FILE for a page, --svg FILE for a plot, or --out FILE for tables."},
@@ -67,16 +83,12 @@ var commandRemedies = []struct{ command, theirs, remedy string }{
 
 // foreignKeys holds the --set assignments that replace other tools' flags for which Reprise has a key but no flag.
 var foreignKeys = []struct{ assignment, theirs string }{
-	{"cluster.prefill.num_instances=N", "num-prefill-workers prefill-replicas prefill-instances"},
-	{"cluster.decode.num_instances=N", "num-decode-workers decode-replicas decode-instances"},
 	{"cluster.prefill.engine.KEY=VALUE", "prefill-engine-args"},
 	{"cluster.decode.engine.KEY=VALUE", "decode-engine-args"},
-	{"engine.max_model_len=TOKENS", "context context-len context-size context-window max-context ctx-size num-ctx"},
-	{"engine.max_num_seqs=N", synonyms.BatchSize},
 	{"engine.enable_prefix_caching=false to turn the prefix cache off",
 		"prefix-cache prefix-caching no-prefix-cache no-prefix-caching"},
-	{"engine.enable_prefix_caching=false", "no-enable-prefix-caching disable-prefix-caching disable-radix-cache"},
-	{"cluster.prefill.num_instances=N --set cluster.decode.num_instances=N", "disagg disaggregated pd"},
+	{"engine.enable_prefix_caching=false", "disable-prefix-caching"},
+	{"cluster.scaling.policy=NAME, such as planner or hpa", "autoscaler scaler scaling scaling-policy planner"},
 	{"cluster.scaling.policy=hpa --set cluster.scaling.min=N --set cluster.scaling.max=N",
 		"autoscale autoscaling hpa min-replicas max-replicas"},
 	{"engine.kv_cache_memory_bytes=BYTES", "kv-cache-size kv-cache-gb"},
@@ -85,7 +97,7 @@ var foreignKeys = []struct{ assignment, theirs string }{
 	{"cluster.scaling.policy=planner --set cluster.scaling.planner.KEY=VALUE", "planner-config"},
 	{routerEstimateHint, "aic-system aic-model-path aic-backend aic-tp-size"},
 	{lengthSpreadHint, "random-range-ratio isl-stddev synthetic-input-tokens-stddev prompt-input-tokens-stddev"},
-	{lengthSpreadHint, "osl-stddev output-tokens-stddev prompt-output-tokens-stddev"},
+	{lengthSpreadHint, "input-stddev output-stddev spread osl-stddev output-tokens-stddev prompt-output-tokens-stddev"},
 }
 
 // routerEstimateHint is the assignment to suggest for the flags --aic-*, which configure only the KV router's estimate
@@ -113,7 +125,7 @@ func foreignFlagRemedy(cmd *cobra.Command, name string) (remedy string) {
 	}
 
 	for _, row := range foreignFlags {
-		if flags.Lookup(row.ours) != nil && slices.Contains(strings.Fields(row.theirs), name) {
+		if hasOwnFlag(cmd, row.ours) && slices.Contains(strings.Fields(row.theirs), name) {
 			return row.remedy
 		}
 	}
@@ -151,8 +163,8 @@ func keyRemedy(cmd *cobra.Command, name string) string {
 			return "Use --set " + row.assignment + "."
 		}
 	}
-	if engineKey := cmp.Or(servercmd.Key("vllm", name), servercmd.Key("sglang", name)); engineKey != "" {
-		return fmt.Sprintf("Give it inside --server-command, or use --set %s=VALUE.", engineKey)
+	if engine := servercmd.EngineWithFlag(name); engine != "" {
+		return fmt.Sprintf("Give it inside --server-command, as in --server-command '%s serve --%s ...'", engine, name)
 	}
 	if key != "" {
 		return fmt.Sprintf("Use --set %s=VALUE.", key)

@@ -30,18 +30,6 @@ var groupOrder = []string{
 	defaultGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup,
 }
 
-// mainFlags lists the flags that a first use of a command needs. They open its help, in this order.
-var mainFlags = map[string][]string{
-	"reprise recommend": {"model", "gpu", "price", "slo", "attain", "out"},
-	"reprise simulate":  {"model", "gpu", "tp", "instances", "slo", "out"},
-	"reprise sweep":     {"vary", "model", "gpu", "slo", "attain", "out"},
-	"reprise fleet":     {"model", "gpu", "slo", "instances", "window"},
-	"reprise fit":       {"target", "model", "gpu", "tp", "instances", "out"},
-	"reprise explain":   {"slo", "gpu", "server-command"},
-	"reprise serve":     {"model", "gpu", "listen"},
-	"reprise replay":    {"target", "slo", "out"},
-}
-
 // groupAnnotation holds the group of a flag. It stays with a flag that another command takes over.
 const groupAnnotation = "group"
 
@@ -69,7 +57,7 @@ func groupOf(flag *pflag.Flag) string {
 func groupedFlags(cmd *cobra.Command) string {
 	flagsByGroup := map[string][]*pflag.Flag{}
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		if !flag.Hidden && !slices.Contains(mainFlags[cmd.CommandPath()], flag.Name) {
+		if !flag.Hidden && !slices.Contains(mainFlagNames(cmd), flag.Name) {
 			flagsByGroup[groupOf(flag)] = append(flagsByGroup[groupOf(flag)], flag)
 		}
 	})
@@ -80,7 +68,7 @@ func groupedFlags(cmd *cobra.Command) string {
 			delete(flagsByGroup, heading)
 		}
 	}
-	for _, name := range mainFlags[cmd.CommandPath()] {
+	for _, name := range mainFlagNames(cmd) {
 		flagsByGroup[mainGroup] = append(flagsByGroup[mainGroup], cmd.Flags().Lookup(name))
 	}
 

@@ -172,6 +172,7 @@ func (f *latencyShowFlags) validate(isSet func(flag string) bool) error {
 			Remedy("Use a layout such as --gpu %q --tp %d.", name, gpuCount)
 	}
 	f.settings.GPU = name
+	f.settings.Weights = weightsOfFlag(f.settings.Weights, f.settings.ModelName)
 	return f.settings.Validate()
 }
 

@@ -41,7 +41,7 @@ var slowScripts = []string{
 	"frontier", "gateways", "given", "hidden-changes", "images", "lasting", "launch", "like-server", "like-tasks", "loads", "logs", "max-load", "mistakes", "moe",
 	"normal", "num-prompts", "old_image", "one-verdict", "one-workload", "own-files", "own-words", "peak", "policy", "policy-queue", "pools", "profile", "ranges",
 	"rebuilt", "recipes", "refusals", "replay-against", "same-work", "screen-length", "screen-rows", "seeds", "server-defaults", "servers-own",
-	"sglang-hybrid", "short-requests", "sizes", "standing_queue", "sweep", "sweep_live", "tasks", "threads", "tiers", "trace-agents", "ui_confined", "users",
+	"sglang-hybrid", "short-requests", "sizes", "standing_queue", "sweep", "sweep_live", "tasks", "threads", "tiers", "trace-agents", "ui_confined", "understood-flags", "users",
 	"verdicts", "verdicts-of-replays", "vocabulary", "void", "why",
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/loadtest"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/text/example"
@@ -68,6 +70,9 @@ func offerOtherSearch(err error, searchedKey string) error {
 // gridWithMax returns the axes of a sweep, in which --rate max is short for --vary rate=max.
 func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 	grid, err := f.parseGrid(cmd)
+	if err == nil {
+		grid, err = f.withListAxes(cmd.Flags(), grid)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -80,40 +85,21 @@ func (f *sweepFlags) gridWithMax(cmd *cobra.Command) (sweep.Grid, error) {
 	// The axis sets the value, so the flag counts as unset.
 	f.maxLoadResets = loadResets(cmd.Flags())
 	flag.Changed = false
-	axis, err := keys.ParseAxis("--"+flag.Name+" "+sweep.Max, key+"="+sweep.Max)
+	typed := asTyped(cmd.Flags(), tunable.FlagFor(key))
+	axis, err := keys.ParseAxis("--"+typed.Name+" "+sweep.Max, key+"="+sweep.Max)
 	return append(grid, axis), err
 }
 
 var errNothingVaries = usererr.New("the sweep has nothing to vary").
-	Remedy("Add --vary KEY=A,B, such as --vary rate=1,2,4, or --space FILE.")
+	Remedy("Give a flag a list, such as --rate 1,2,4, or add --vary KEY=A,B or --space FILE.")
 
 // explainEmptyGrid returns the error of a sweep without axes. With an SLO, it offers the search for the highest load.
 func (f *sweepFlags) explainEmptyGrid(cmd *cobra.Command, args []string) error {
-	for _, key := range sweep.Searchable {
-		flag := cmd.Flags().Lookup(loadtest.Flag(key))
-		if flag != nil && strings.Contains(flag.Value.String(), ",") {
-			return usererr.Invalid("--"+flag.Name, flag.Value.String(), "one number or max").
-				Remedy("To try several, use --vary %s=%s instead.", flag.Name, flag.Value)
-		}
-	}
-
-	// A list in another flag was meant as an axis.
-	assignments := slices.Clone(flagValuesOrArgs(cmd, "set"))
-	for _, k := range f.keyFlags.shortFlags {
-		assignments = append(assignments, k.Name+"="+cmd.Flags().Lookup(k.Name).Value.String())
-	}
-	var axes []string
-	for _, assignment := range assignments {
-		if name, value, _ := strings.Cut(assignment, "="); variedValues(value) != "" {
-			axes = append(axes, "--vary "+name+"="+variedValues(value))
-		}
-	}
-	if axes != nil {
-		return withRemedy(errNothingVaries, "Only --vary takes several values, so use %s instead.",
-			strings.Join(axes, " "))
-	}
-
+	// A value that cannot be read may have been meant as a list.
 	base, err := f.loadBase(cmd, args)
+	if errors.As(err, new(keys.Problems)) {
+		return err
+	}
 	if err != nil || base.Written().SLA == nil {
 		return errNothingVaries.Remedy("Or find the highest load that meets an SLO: %s --rate max", example.SLOFlag)
 	}
@@ -147,8 +133,14 @@ func (e *emptyGridError) Completions() []string { return []string{e.loadFlag + "
 // withoutLoad returns a command line without the load that the completion replaces.
 func (e *emptyGridError) withoutLoad(args []string) []string {
 	args = slices.Clone(args)
-	if i := slices.Index(args, e.loadFlag); i >= 0 && i+1 < len(args) {
+	isLoadFlag := func(arg string) bool {
+		return strings.HasPrefix(arg, "--") && "--"+tunable.FlagNamed(arg).Name == e.loadFlag
+	}
+	if i := slices.IndexFunc(args, isLoadFlag); i >= 0 && i+1 < len(args) {
 		args = slices.Delete(args, i, i+2)
 	}
-	return slices.DeleteFunc(args, func(arg string) bool { return strings.HasPrefix(arg, e.loadFlag+"=") })
+	return slices.DeleteFunc(args, func(arg string) bool {
+		flag, _, _ := strings.Cut(arg, "=")
+		return isLoadFlag(flag)
+	})
 }

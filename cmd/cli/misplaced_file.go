@@ -159,6 +159,10 @@ func misplacedInput(cmd *cobra.Command, flag, path string) *usererr.Error {
 	takesOnlyTrace := flag == "trace" || (flag == "" && !takesRun)
 	requests := filepath.Join(path, rundir.RequestsFile)
 	switch {
+	case flag == "" && commandName(cmd) == "serve" && headOfFile(path) != nil && opensAsTrace(path):
+		return usererr.New("%s is a trace, but reprise serve takes a configuration and makes its answers up", path).
+			Remedy("To serve the answers of a recording that has their text, use reprise record play FILE.").
+			Remedy("To serve a simulated model, replace the file with%s.", exampleHardware)
 	case isSweepFolder(path) && (takesOnlyTrace || (flag == "" && takesSetup)):
 		return sweepFolderError(path)
 	case isRun(path) && takesOnlyTrace && pathExists(requests) && cmd.Parent().Name() != "record":

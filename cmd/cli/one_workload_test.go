@@ -230,7 +230,7 @@ func TestAFlagOfTheWorkloadHasOneDefinition(t *testing.T) {
 		expect.NoError(t, err)
 
 		shared.Flags().VisitAll(func(want *pflag.Flag) {
-			generatesTraffic := tunable.FlagNamed(want.Name).Group == tunable.Traffic
+			generatesTraffic := tunable.FlagNamed(want.Name).Group == tunable.Traffic || tunable.NeedsGeneratedTraffic(want.Name)
 			switch got := cmd.Flags().Lookup(want.Name); {
 			case name == "fleet" && generatesTraffic:
 			case got == nil:

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -95,12 +96,12 @@ func TestMistakesOfSyntaxAreSentences(t *testing.T) {
 		{"simulate --gpu", "--gpu needs a value."},
 		{"simulate --duration 60", "--duration needs a unit after 60."},
 		{"simulate --quiet=yes", `--quiet must be true or false, but is "yes".`},
-		{"fit --tp two", `--tp must be a whole number, but is "two".`},
+		{"fit --pass-log a --tp two", `--tp must be a whole number, but is "two".`},
 		{"fleet --window 1d", `--window must be a time such as 500ms, 30s, 10m or 2h, but is "1d".`},
-		{"replay --base-url x", "unknown flag --base-url.\n  Use --target URL"},
+		{"replay --server x", "unknown flag --server.\n  Use --target URL"},
 		{"replay --num-warmups 1", "unknown flag --num-warmups.\n  Use --warmup "},
 		{"simulate --num-warmups 1", "unknown flag --num-warmups.\n  Use --window-after "},
-		{"simulate --base-url x", "unknown flag --base-url.\n  Remove it, or follow this example: reprise simulate "},
+		{"simulate --zzz x", "unknown flag --zzz.\n  Remove it, or follow this example: reprise simulate "},
 	} {
 		code, message := runForError(c.line)
 		if code != exitBadInput || !strings.HasPrefix(message, messagePrefix+c.beginning) {
@@ -123,8 +124,9 @@ func TestACounterpartNamesOnlyFlagsOfItsCommand(t *testing.T) {
 			t.Errorf("no command has --%s", row.ours)
 		}
 
+		remedy := regexp.MustCompile(`'sglang serve.*'|reprise \w+ --\S+`).ReplaceAllString(row.remedy, "") // other commands
 		for _, cmd := range owners {
-			for word := range strings.FieldsSeq(row.remedy) {
+			for word := range strings.FieldsSeq(remedy) {
 				if name, isFlag := strings.CutPrefix(strings.TrimRight(word, ",."), "--"); isFlag && cmd.Flag(name) == nil {
 					t.Errorf("%s lacks --%s: %s", cmd.CommandPath(), name, row.remedy)
 				}

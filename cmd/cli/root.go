@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 )
 
@@ -23,7 +25,7 @@ always give the same simulation.`,
 	}
 
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
-		if err := checkExclusiveFlags(cmd.Flags()); err != nil {
+		if err := cmp.Or(checkExclusiveFlags(cmd.Flags()), settleAliases(cmd.Flags())); err != nil {
 			return err
 		}
 
@@ -46,7 +48,9 @@ always give the same simulation.`,
 
 	root.SetHelpCommandGroupID(referenceGroup)
 	root.SetCompletionCommandGroupID(referenceGroup)
+	acceptOtherSpellings(root)
 	useGroupedHelp(root)
+	useShortHelp(root)
 	addConfigHelp(root)
 
 	root.InitDefaultCompletionCmd()

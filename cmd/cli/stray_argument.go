@@ -84,7 +84,7 @@ func unquotedName(commandLine []string, flag string) (name string) {
 
 // lacksFlag reports whether a command has a flag that the user has not given.
 func lacksFlag(cmd *cobra.Command, name string) bool {
-	return cmd.Flags().Lookup(name) != nil && !cmd.Flags().Changed(name)
+	return hasOwnFlag(cmd, name) && !cmd.Flags().Changed(name)
 }
 
 func explainSurplusArgument(cmd *cobra.Command, commandLine []string, arg string, err error) error {

@@ -84,6 +84,9 @@ func unknownCommand(parent *cobra.Command, arg string) *usererr.Error {
 // suggestCommand adds a remedy for command names that users may expect, such as "bench".
 func suggestCommand(message *usererr.Error, arg string) *usererr.Error {
 	switch arg {
+	case "list", "ls":
+		return usererr.New("unknown command %q", arg).
+			Remedy(`To list what is built in, use "reprise catalog gpus" or "reprise catalog models".`)
 	case "capacity":
 		return message.Remedy("To find how much load a fleet serves within an SLO, use %s or %s.",
 			sweepForMax(sweep.Rate), sweepForMax(sweep.Users))

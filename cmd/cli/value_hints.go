@@ -1,25 +1,24 @@
 package cli
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/synonyms"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 var (
 	infiniteValue  = regexp.MustCompile(`(?i)^\+?\.?inf(inity)?$`)
+	wholeNumber    = regexp.MustCompile(`^[1-9]\d*$`)
 	valueList      = regexp.MustCompile(`^[\w./-]+(,[\w./-]+)+$`)
 	valueRange     = regexp.MustCompile(`^(\d+)(?:\.\.|-|:)(\d+)$`)
 	otherSeparator = regexp.MustCompile(`[ ;|=]|^[\d.]+([-:/]|\.\.)\d`)
@@ -27,7 +26,8 @@ var (
 	commaInNumber = regexp.MustCompile(`,0\d|^0,\d+$`)
 )
 
-// explainValues adds remedies for the rejected values that ask for another kind of run: an infinite rate, and a list.
+// explainValues adds remedies for the rejected values that ask for another kind of run or another setting, such as an
+// infinite rate or a list.
 func explainValues(cmd *cobra.Command, err error) error {
 	if cmd.Flags().Lookup("set") == nil {
 		return err
@@ -43,6 +43,15 @@ func explainValues(cmd *cobra.Command, err error) error {
 			err = usererr.Of(err).
 				Remedy("List the values with commas, such as 2,4,8, or write 1..8 for each whole number in a range.").
 				Remedy("Give each setting its own --vary.")
+		case problem.Flag == "--turns" && wholeNumber.MatchString(value):
+			err = usererr.Of(err).
+				Remedy("To generate conversations, give the share of the prompts that repeats earlier turns, such as --cached 60%%.").
+				Remedy("For exactly %s turns, write a trace: reprise trace generate --turns %[1]s --out chat.jsonl", value)
+		case problem.Key == "trace.block_size" && cmd.Flags().Changed("block-size") && cmd.Flag("engine") != nil:
+			err = usererr.Of(err).Remedy("For the blocks of the engine's KV cache, replace --block-size with --set %s=%s.",
+				tunable.BlockSize, cmd.Flag("block-size").Value)
+		case problem.Key == tunable.Router && synonyms.Routers.Of(value) != nil:
+			err = withRemedy(err, "Use --router %s.", usererr.Or(synonyms.Routers.Of(value)))
 		case isInfiniteRate(cmd, problem.Key, value):
 			err = withBurstRemedies(usererr.Of(err))
 		case isRejectedList && isLengthRange(problem.Key, value):
@@ -50,6 +59,8 @@ func explainValues(cmd *cobra.Command, err error) error {
 				Remedy("Give the mean of the lengths. They vary around it, as far as trace.spread says.")
 		case isRejectedList && canVary(cmd, problem.Key):
 			err = usererr.Of(err).Remedy("To try several values, use --vary %s=%s instead.", problem.Key, list)
+		case isRejectedList && tunable.FlagNamed(problem.Flag).Key == problem.Key && problem.Key != tunable.Price:
+			err = usererr.Of(err).Remedy("To try several values, use reprise sweep with %s %s.", problem.Flag, list)
 		case isRejectedList:
 			err = usererr.Of(err).
 				Remedy("To try several values, use reprise sweep with --vary %s=%s.", problem.Key, list)
@@ -125,34 +136,17 @@ func withValueRemedies(message *usererr.Error, cmd *cobra.Command, args []string
 		}
 
 		name := strings.TrimLeft(typedFlag, "-")
-		key := cmp.Or(keyOfFlag(name, tunable.Fleet, tunable.ForwardPass, tunable.Load, tunable.Traffic), servercmd.Key("vllm", name))
-		if isInfiniteRate(cmd, key, value) {
+		if isInfiniteRate(cmd, keyOfFlag(name, tunable.Load), value) {
 			message = withBurstRemedies(message.Remedy("But --rate does not take inf."))
-		} else if cmd.Name() == "sweep" && variedValues(value) != "" {
-			message = message.Remedy("To try several values of %s, use --vary %s=A,B instead.",
-				typedFlag, cmp.Or(key, "KEY"))
 		}
 	}
 	return message
 }
 
-// offerVary suggests --vary if a flag of sweep failed to parse because its value is a list or a range.
-func offerVary(cmd *cobra.Command, e *pflag.InvalidValueError, err error) error {
-	if cmd.Name() != "sweep" || variedValues(e.GetValue()) == "" {
-		return err
-	}
-
-	name := e.GetFlag().Name
-	if tunable.FlagNamed(name).Key == "" {
-		return err
-	}
-	return usererr.Of(err).Remedy("To try several values, use --vary %s=A,B instead.", name)
-}
-
 // typedValueOf returns what --set or a flag gave for the key of a problem, or "".
 func typedValueOf(cmd *cobra.Command, problem study.Problem) (value string) {
-	if flag := flagsByKey(cmd.Flags())[problem.Key]; flag != "" && problem.Flag == flag {
-		return cmd.Flags().Lookup(strings.TrimPrefix(flag, "--")).Value.String()
+	if flag := cmd.Flag(strings.TrimPrefix(problem.Flag, "--")); flag != nil && tunable.FlagNamed(flag.Name).Covers(problem.Key) {
+		return flag.Value.String()
 	}
 
 	for _, assignment := range flagValuesOrArgs(cmd, "set") {

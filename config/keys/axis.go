@@ -36,6 +36,14 @@ func (a Assignment) As(kind Kind) Assignment {
 	return a
 }
 
+// Argument returns the origin and the text that [Assign] was given. Both are "" for an assignment in a file.
+func (a *Assignment) Argument() (from, text string) {
+	if !a.source.isArgument {
+		return "", ""
+	}
+	return a.source.name, a.text
+}
+
 // File returns the name of the file that contains the assignment, or "" for an argument.
 func (a *Assignment) File() string {
 	if a.source.isArgument {

@@ -124,6 +124,8 @@ func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 	name.Text = withBrackets(typedKey)
 	flag, argument, _ := strings.Cut(origin.At, " ")
 	axis, _, hasValues := strings.Cut(argument, "=")
+	row := tunable.FlagNamed(flag)
+	isOwnFlag := row.Key == key && (row.Group == tunable.Fleet || tunable.NeedsGeneratedTraffic(tunable.TypedName(flag)))
 
 	switch {
 	case origin.Kind == Server:
@@ -134,11 +136,13 @@ func (r *Reading) nameAt(origin Origin, key string) usererr.Name {
 		return usererr.Name{Text: name.Text, Setter: flag + " " + typedKey + "="}
 	case flag == "--vary" && hasValues && !isBelow(key, axis) && r.Wrote(key):
 		return usererr.Name{Text: flag + " " + axis, Setter: flag + " " + axis + "="}
-	case flag == tunable.FlagNamedAfter(key) || flag == tunable.FleetFlag(key):
+	case flag == tunable.FlagNamedAfter(key) || isOwnFlag:
 		name.Text = flag
 		if value, _ := Lookup(r.settings.Addr().Interface(), key); value.IsValid() && !isSection(value.Type()) {
 			name.Setter = flag + " "
 		}
+	case row.Key == key && row.Group == tunable.OfEngine: // our own flag would contradict it
+		name = usererr.Name{Text: flag, Setter: "--set " + key + "="}
 	case flag == r.Flags[key] || tunable.IsFlagForKey(flag, key):
 		name.Text = flag
 	default: // the flag only implies the key

@@ -211,7 +211,7 @@ func contextFindings(c *callStats, findings *metrics.Findings) {
 		}
 
 		remedy := advice.On("engine.max_model_len",
-			"set engine.max_model_len=%d to refuse them as a real server does", b.contextTokens).To(b.contextTokens)
+			"add --max-model-len %d to refuse them as a real server does", b.contextTokens).To(b.contextTokens)
 		if n := b.pool.Engine.MaxModelLen; n != nil {
 			remedy = advice.On("latency.max_position_embeddings",
 				"a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json, or set latency.max_position_embeddings",

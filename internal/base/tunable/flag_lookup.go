@@ -13,15 +13,15 @@ func FlagsIn(groups ...FlagGroup) []Flag {
 	return slices.DeleteFunc(AllFlags(), func(f Flag) bool { return !slices.Contains(groups, f.Group) })
 }
 
-// FlagNamed returns the flag with a name, which may have its dashes, or else the zero Flag.
+// FlagNamed returns the flag with a name or an alias, which may have its dashes, or else the zero Flag.
 func FlagNamed(name string) Flag {
 	name = strings.TrimPrefix(name, "--")
-	return firstFlag(func(f Flag) bool { return f.Name == name })
+	return firstFlag(func(f Flag) bool { return f.Name == name || slices.Contains(f.Aliases, name) })
 }
 
-// FlagFor returns the flag of a key, or else the zero Flag.
+// FlagFor returns Reprise's own flag for a key, or else the zero Flag.
 func FlagFor(key string) Flag {
-	return firstFlag(func(f Flag) bool { return key != "" && f.Key == key })
+	return firstFlag(func(f Flag) bool { return key != "" && f.Key == key && f.Group != OfEngine })
 }
 
 func firstFlag(matches func(Flag) bool) Flag {
@@ -31,9 +31,10 @@ func firstFlag(matches func(Flag) bool) Flag {
 	return Flag{}
 }
 
-// FleetFlag returns the flag of a key with its dashes if it is in the group [Fleet], or else "".
+// FleetFlag returns the flag of a key with its dashes if it is in the group [Fleet], or else "". It leaves out --dp,
+// which is refused under SGLang.
 func FleetFlag(key string) string {
-	if f := FlagFor(key); f.Group == Fleet {
+	if f := FlagFor(key); f.Group == Fleet && key != DataParallel {
 		return "--" + f.Name
 	}
 	return ""
@@ -48,7 +49,32 @@ func Setter(key string) string {
 }
 
 // ReplacesSet reports whether simulate has the flag, and takes it for every use of its key.
-func (f Flag) ReplacesSet() bool { return f.Key != "" && f.Group != ForwardPass && f.Group != Narrow }
+func (f Flag) ReplacesSet() bool {
+	return f.Key != "" && !slices.Contains([]FlagGroup{OfEngine, ForwardPass, Narrow}, f.Group)
+}
+
+// IsHidden reports whether the flag is that of an engine or a benchmark, which no help lists.
+func (f Flag) IsHidden() bool { return f.Group == OfEngine || f.Kind == GammaShape }
+
+// NeedsGeneratedTraffic reports whether a name without dashes is that of a benchmark's flag. It means something else
+// than its counterpart with a trace, where --rate counts conversations and --limit repeats nothing.
+func NeedsGeneratedTraffic(name string) bool {
+	f := FlagNamed(name)
+	isAlias := name != f.Name
+	return f.Kind == GammaShape || (isAlias && (f.Group == Load || f.Group == Traffic))
+}
+
+// TypedName returns the name of the flag in an origin such as "--tp", "--tp 2,4" or "--vary tp=2,4".
+func TypedName(origin string) string {
+	flag, argument, _ := strings.Cut(origin, " ")
+	if !strings.HasPrefix(flag, "--") {
+		return ""
+	}
+	if flag == "--vary" || flag == "--also" {
+		flag, _, _ = strings.Cut(argument, "=")
+	}
+	return strings.TrimPrefix(flag, "--")
+}
 
 // Unit returns the unit of the key if the flag takes only a time, or else "".
 func (f Flag) Unit() string {

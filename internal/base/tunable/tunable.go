@@ -26,6 +26,7 @@ const (
 	MaxNumSeqs           = "engine.max_num_seqs"
 	MaxModelLen          = "engine.max_model_len"
 	GPUMemoryUtilization = "engine.gpu_memory_utilization"
+	PrefixCaching        = "engine.enable_prefix_caching"
 	Blocks               = "engine.num_gpu_blocks"
 	BlockSize            = "engine.block_size"
 	Weights              = "latency.weights"

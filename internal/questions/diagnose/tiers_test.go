@@ -119,7 +119,7 @@ func TestAChangeGetsTheContextWithWhichItsServerStarts(t *testing.T) {
 		flags = append(flags, c.Flags)
 	}
 	// 75 blocks of 64 tokens cannot hold the longest call of 5,000 tokens.
-	expect.Same(t, "flags", flags, []string{"--set engine.num_gpu_blocks=100 --set engine.max_model_len=5120", "--tp 2"})
+	expect.Same(t, "flags", flags, []string{"--set engine.num_gpu_blocks=100 --max-model-len 5120", "--tp 2"})
 
 	d.run.Info.Derived = nil // as older versions wrote it
 	expect.Says(t, "blocks that fit", d.deployableChanges([]candidate{newCandidate(newSetting(tunable.TensorParallel, 2))})[0].Flags, "--tp 2 --set engine.num_gpu_blocks=")

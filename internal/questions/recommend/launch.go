@@ -212,7 +212,7 @@ func checkpointStep(b *config.Base, point *sweep.Point, i int) string {
 
 // userServer returns the user's server that has the same role as a pool, or else the server that decodes.
 func userServer(b *config.Base, p *run.Pool) launch.UserServer {
-	fleet := b.Fleet()
+	fleet := b.FleetToLaunch()
 	if fleet == nil {
 		return launch.UserServer{}
 	}

@@ -3,6 +3,7 @@ package work
 import (
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
@@ -89,6 +90,10 @@ func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary
 		s.Load.Assumed.ClientsStart = "one after another"
 	}
 
+	if !interrupted && driver.NotReleased()[metrics.Limit] == 0 {
+		s.Findings.Join(p.unreachedLimitFindings(s)...)
+	}
+
 	ranToEnd := !interrupted && !EndedByLimit(driver)
 	if ranToEnd {
 		frommeans.ExplainShortfall(s)
@@ -102,4 +107,23 @@ func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary
 func EndedByLimit(driver *workload.Driver) bool {
 	unsent := driver.NotReleased()
 	return unsent[metrics.Limit]+unsent[metrics.TimeCap] > 0
+}
+
+// unreachedLimitFindings names a limit on requests that generated traffic has not reached in its time. That is only a
+// note if the user has stated the time, since the limit is then a safeguard.
+func (p *Prepared) unreachedLimitFindings(s *metrics.Summary) (findings metrics.Findings) {
+	limit := p.spec.Limits.Requests
+	if limit == nil || s.Accounting.Offered >= int64(*limit) ||
+		frommeans.IsJob(&p.spec.Arrival) || frommeans.IsBenchmark(&p.spec.Arrival, p.spec.Window, p.spec.Limits) {
+		return nil
+	}
+
+	weight := metrics.Caution
+	if p.spec.Arrival.Profile != nil || p.spec.Window.Seconds != nil || p.spec.Limits.MaxSimTimeMs != nil {
+		weight = metrics.Note
+	}
+	findings.AddAtMost(weight, "no_effect",
+		"The limit of %s requests was not reached, because the run ended after %s: to send them all, measure for longer, or give --num-prompts without a time.",
+		human.Count(float64(*limit)), human.Count(float64(s.Accounting.Offered)))
+	return findings
 }

@@ -1,6 +1,8 @@
 package fleetcmd
 
 import (
+	"slices"
+
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -66,6 +68,23 @@ func (f *Fleet) Without(shouldDrop func(role, flag, key string) bool) *Fleet {
 		next.Pools = append(next.Pools, p)
 	}
 	return next
+}
+
+// Extended is [servercmd.Command.Extended] for each command of each pool.
+func (f *Fleet) Extended(args ...string) (_ *Fleet, err error) {
+	next := *f
+	next.Pools = slices.Clone(f.Pools)
+	for i := range next.Pools {
+		commands := slices.Clone(next.Pools[i].Commands)
+		for j, command := range commands {
+			commands[j], err = command.Extended(args...)
+			if err != nil {
+				return nil, err
+			}
+		}
+		next.Pools[i].Commands = commands
+	}
+	return &next, nil
 }
 
 // Parse is [ParseFleet] for a text whose servers are all equal.

@@ -180,3 +180,13 @@ func resolveOption(spellings map[string]flagSpelling, option string) (matches []
 	}
 	return matches
 }
+
+// EngineWithFlag returns the first engine that has a flag whose value may change a result, or "".
+func EngineWithFlag(name string) string {
+	for _, s := range writableEngines {
+		if f, isKnown := s.spellings()["--"+name]; isKnown && !f.harmless {
+			return s.name
+		}
+	}
+	return ""
+}

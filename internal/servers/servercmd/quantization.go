@@ -129,3 +129,16 @@ func NeedsCheckpoint(stored precision.Format, weights string) bool {
 	}
 	return formatFamily(wanted) != formatFamily(stored)
 }
+
+// IsOnlyFormat reports whether a value of --quantization is a number format, but no method of an engine.
+func IsOnlyFormat(value string) bool {
+	_, isMethod := formatByMethod[value]
+	_, err := precision.Find(value)
+	return err == nil && !isMethod && !slices.Contains(loaderMethods, value)
+}
+
+// RestatesFP8 reports whether weights asks for fp8 although m, which may be nil, is an FP8 checkpoint. The engines then
+// keep the checkpoint's own variant of that format.
+func RestatesFP8(weights string, m *arch.Model) bool {
+	return m != nil && strings.EqualFold(weights, precision.FP8.Name) && formatFamily(m.Weights[arch.Experts]) == "fp8"
+}

@@ -32,9 +32,9 @@ func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
 		"a.engine", "sglang", "a.weights", "fp8", "a.kv", "bf16", "a.dp", "4", "a.ep", "8", "a.pp", "5", "a.context", "16", "a.seqs", "17",
 		"a.budget", "18", "a.memory", "0.9", "a.router", "least_loaded", "a.version", "vllm-0.32", "a.kvsize", "2.5")
 	const want = "sweep --model=qwen3-32b --gpu=l4 --tp=2 --instances=3 --price=0.8 --engine=sglang --set=engine.rules=vllm-0.32 " +
-		"--set=engine.gpu_memory_utilization=0.9 --set=latency.weights=fp8 --set=latency.kv_cache_dtype=bf16 --set=engine.max_model_len=16 " +
-		"--set=engine.dp_size=4 --set=latency.expert_parallel_size=8 --set=latency.pipeline_parallel_size=5 " +
-		"--set=engine.max_num_seqs=17 --set=engine.sglang.chunked_prefill_size=18 --set=engine.kv_cache_memory_bytes=2684354560 --router=least_loaded " +
+		"--gpu-memory-utilization=0.9 --weights=fp8 --kv-cache-dtype=bf16 --max-model-len=16 " +
+		"--set=engine.dp_size=4 --ep=8 --pp=5 " +
+		"--max-num-seqs=17 --set=engine.sglang.chunked_prefill_size=18 --set=engine.kv_cache_memory_bytes=2684354560 --router=least_loaded " +
 		"--input=11 --output=12 --set=trace.spread=0 --cached=13% --images=2 --image-size=640x480 --arrival=gamma --cv=6 --slo=ttft<=15ms --attain=99% " +
 		"--vary=rate=14,max --model-error=25%"
 	if ran := strings.Join(s.taken()[0].args, " "); ran != want+" --json --progress=json --quiet" {

@@ -98,14 +98,14 @@ func TestACardHasOneCapacityAndItsLowestScenario(t *testing.T) {
 
 func TestALoweredContextReachesTheCardItsCommandAndTheSearch(t *testing.T) {
 	s := open(t, searching("{}", map[string]string{
-		"--tp=2":                          `{"points":[{"load":4,"purpose":"given","reason":"would not start"}],"repairs":[{"key":"engine.max_model_len","value":9216}]}`,
-		"--set=engine.max_model_len=9216": swept(2, true),
+		"--tp=2":               `{"points":[{"load":4,"purpose":"given","reason":"would not start"}],"repairs":[{"key":"engine.max_model_len","value":9216}]}`,
+		"--max-model-len=9216": swept(2, true),
 	}))
 	form := []string{"a.tp", "2", "b.gpu", "h100-sxm"}
 	got := s.post("/answer", form...)
 	wantIn(t, visible(got["result-a"]), "Meets the SLO", "“Max context” was lowered to 9,216")
 	wantIn(t, visible(got["headline"]), "Setup A (2 ×")
-	expect.Same(t, "commands with that context", strings.Count(got["commands"], "max_model_len=9216"), 1)
+	expect.Same(t, "commands with that context", strings.Count(got["commands"], "--max-model-len 9216"), 1)
 	wantIn(t, s.post("/fleet", form...)["fleet"], "That is setup A")
 }
 

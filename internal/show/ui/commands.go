@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -28,6 +29,14 @@ func (v formValues) argsFor(fields ...formField) (args []string) {
 		args = append(args, f.formatArg(value))
 	}
 	return args
+}
+
+// settingArg returns the argument that gives a key a JSON value. Only a number is read alike by a flag and by --set.
+func settingArg(key, value string) string {
+	if flag := tunable.FleetFlag(key); flag != "" && key != tunable.Price && numberPattern.MatchString(value) {
+		return flag + "=" + value
+	}
+	return "--set=" + key + "=" + value
 }
 
 // withFiles adds an argument for each file: the file's path, prefixed with flag.
@@ -81,7 +90,7 @@ func (cf *checkedForm) withSetup(cmd command, setupLetter string, fields []formF
 			f, hasField := cf.fieldForKey(setupLetter, setting.Key)
 			isUntouched := cf.get(f) == "" || (f.required && cf.get(f) == f.example)
 			if !hasField || isUntouched {
-				cmd = cmd.withArgs("--set=" + setting.Key + "=" + string(setting.Value))
+				cmd = cmd.withArgs(settingArg(setting.Key, string(setting.Value)))
 			}
 		}
 	}
@@ -91,9 +100,18 @@ func (cf *checkedForm) withSetup(cmd command, setupLetter string, fields []formF
 		if f.name == tokenBudgetField.name && cf.engineBySetup[setupLetter] == "sglang" {
 			f.configKey = f.altConfigKey
 		}
+		f.needsSet = f.name == dpField.name && cf.mayRunSGLang(setupLetter) // where --dp is refused
 		cmd = cmd.withArgs(cf.argsFor(f.forSetup(setupLetter))...)
 	}
 	return cmd
+}
+
+// mayRunSGLang reports whether a setup chooses SGLang, or leaves its engine to a launch line or a file.
+func (cf *checkedForm) mayRunSGLang(setupLetter string) bool {
+	if engine := cf.engineBySetup[setupLetter]; engine != "" {
+		return engine == "sglang"
+	}
+	return cf.describesServer(setupLetter) || cf.filesBySlot[fittedFile] != nil
 }
 
 // withRequests adds the rebuilt traffic, or else the logs and the fields that describe the requests.
@@ -133,7 +151,7 @@ func (cf *checkedForm) sweepCommand(setup *setupResult) command {
 		}
 	}
 	for _, r := range setup.repairs {
-		cmd = cmd.withArgs("--set=" + r.Key + "=" + strconv.Itoa(r.Value))
+		cmd = cmd.withArgs(settingArg(r.Key, strconv.Itoa(r.Value)))
 	}
 
 	cmd = cf.withTraffic(cmd, setup.letter)

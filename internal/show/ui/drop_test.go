@@ -59,7 +59,7 @@ func TestEveryFileOfADropCountsAndTheExampleOverridesNone(t *testing.T) {
 		{"a.tp=4", []string{correction}, "sweep --tp 4 --fitted file0"},
 		{"", []string{correction, correction}, "file0 and file1 cannot be used together"},
 		{"", []string{"latency: {gpu: l4, model_name: qwen3-32b}\nseed: 3\noutput: {dir: x}\nsla: {ttft_ms: 9}\narrival: {rate: 7}"},
-			"sweep --model qwen3-32b --set seed=3 --gpu l4 --input 1000 --output 200 --slo 'ttft<=9ms' --attain 95% --vary rate=7,max"},
+			"sweep --model qwen3-32b --seed 3 --gpu l4 --input 1000 --output 200 --slo 'ttft<=9ms' --attain 95% --vary rate=7,max"},
 		{"", []string{"trace: {path: other.csv}"}, "An input is missing"},
 	} {
 		s := open(t, replying("{}"))

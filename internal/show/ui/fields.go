@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -24,6 +25,7 @@ type formField struct {
 
 	configKey    string // the key that it sets, if any
 	keylessFlag  string // the flag of a field that has no key, without its dashes
+	needsSet     bool   // the flag of its key cannot be used
 	flagSuffix   string // follows the flag's value
 	inGiB        bool   // the field is in GiB, but the key takes bytes
 	altConfigKey string // a second key for the same setting
@@ -416,7 +418,7 @@ func (f formField) forSetup(letter string) formField {
 
 // flag returns the field's flag without its dashes, or "" if its value is passed with --set.
 func (f formField) flag() string {
-	if flag := tunable.FlagFor(strings.TrimSuffix(f.configKey, "."+f.columnRole)); flag.ReplacesSet() {
+	if flag := tunable.FlagFor(strings.TrimSuffix(f.configKey, "."+f.columnRole)); flag.ReplacesSet() && !f.needsSet {
 		return flag.Name
 	}
 	return f.keylessFlag
@@ -460,7 +462,7 @@ func (f formField) hasFlag(flag string) bool {
 
 // isEngineFlag reports whether the engines have the field's flag too.
 func (f formField) isEngineFlag() bool {
-	return f.flag() == tpField.flag() || f.flag() == modelField.flag()
+	return slices.Contains([]string{"model", "tp", "dp", "pp"}, f.flag()) || servercmd.EngineWithFlag(f.flag()) != ""
 }
 
 func (f formField) quotedLabel() string { return "“" + f.label + "”" }

@@ -85,9 +85,9 @@ func TestEveryWinnerGoesIntoACard(t *testing.T) {
 		}
 	}
 	const pools = `{"best":{"settings":{"cluster.prefill.num_instances":2},"repairs":[{"pool":"decode","key":"engine.max_num_seqs","value":9}]}}`
-	s = open(t, searching(pools, map[string]string{"--set=cluster.prefill.num_instances=2": swept(3, true)}))
+	s = open(t, searching(pools, map[string]string{"--prefill-instances=2": swept(3, true)}))
 	got := s.post("/answer", pairsOf(sets(s.post("/fleet")["fleet"])[0])...)
-	wantIn(t, visible(got["commands"]), "--set cluster.prefill.num_instances=2 --set cluster.decode.engine.max_num_seqs=9 --gpu h100-sxm --price")
+	wantIn(t, visible(got["commands"]), "--prefill-instances 2 --set cluster.decode.engine.max_num_seqs=9 --gpu h100-sxm --price")
 }
 
 func TestTheSearchKeepsAFilledRouterOverThatOfTheFilesAndOffersACheaperOne(t *testing.T) {

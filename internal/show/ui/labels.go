@@ -26,8 +26,8 @@ var (
 	plainWord   = regexp.MustCompile(`^[a-z]+$`)
 )
 
-// namedFields indexes the fields of a setup by key and by flag. It omits --tp and --model if a launch line or a file
-// describes the server, because a message may then mean the engine's flags of those names.
+// namedFields indexes the fields of a setup by key and by flag. It omits flags such as --tp if a launch line or a
+// file describes the server, because a message may then mean the engine's flags of those names.
 func (v formValues) namedFields(setupLetter string) fieldsByName {
 	fields := fieldsByName{
 		"--" + v.loadKind():      v.loadField(),

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/spelling"
 )
 
@@ -16,12 +17,12 @@ type Table []Row
 
 // Flags pairs our flags with everyday words, and with their names in the benchmarks of vLLM 0.36 and SGLang, in
 // AIPerf 0.13, in Kubernetes and in NVIDIA Dynamo's replay.
-var Flags = Table{
+var Flags = append(acceptedNames(), Table{
 	// The load.
-	{"rate", "request-rate qps rps arrival-interval-ms arrival-rate requests-per-second"},
-	{"concurrency", "max-concurrency replay-concurrency max-in-flight parallel clients"},
+	{"rate", "qps rps arrival-interval-ms arrival-rate requests-per-second"},
+	{"concurrency", "replay-concurrency max-in-flight parallel clients"},
 	{"users", "num-users"},
-	{"limit", "num-prompts num-requests request-count requests max-requests n"},
+	{"limit", "num-requests requests max-requests n"},
 	{"tasks", "num-prompts num-requests request-count conversation-num num-conversations num-sessions num-dataset-entries"},
 	{"tasks", "requests limit count head first n"},
 	{"arrival", "arrival-pattern request-rate-mode"},
@@ -43,8 +44,8 @@ var Flags = Table{
 	{"repetitions", "num-profile-runs"},
 
 	// The traffic.
-	{"input", "isl input-len random-input-len input-tokens synthetic-input-tokens-mean prompt-input-tokens-mean prompt-len prompt-tokens input-length"},
-	{"output", "osl output-len random-output-len output-tokens output-tokens-mean prompt-output-tokens-mean max-tokens output-length"},
+	{"input", "input-len random-input-len input-tokens synthetic-input-tokens-mean prompt-input-tokens-mean prompt-len prompt-tokens input-length"},
+	{"output", "output-len random-output-len output-tokens output-tokens-mean prompt-output-tokens-mean max-tokens output-length"},
 	{"shared-prefix", "random-prefix-len shared-system-prompt-length prompt-prefix-length prefix-prompt-length"},
 	{"images", "random-mm-base-items-per-request image-batch-size batch-size-image"},
 	{"image-size", "image-width-mean image-height-mean"},
@@ -64,8 +65,8 @@ var Flags = Table{
 	{"spec", "config"},
 
 	// Real servers.
-	{"upstream", "base-url url target endpoint server backend"},
-	{"listen", "host port address bind"},
+	{"upstream", "endpoint server backend"},
+	{"listen", "host address bind"},
 	{"port", "listen host address bind"},
 	{"header", "H"},
 	{"timeout", "request-timeout-seconds"},
@@ -74,12 +75,16 @@ var Flags = Table{
 	{"worker", "server-metrics"},
 
 	// The fleet.
-	{"instances", "replicas num-replicas num-instances num-workers replica-count workers pods servers nodes"},
-	{"tp", "tp-size tensor-parallel-size tensor-parallel"},
-	{"pp", "pp-size pipeline-parallel-size"},
-	{"dp", "dp-size data-parallel-size"},
-	{"ep", "ep-size expert-parallel-size enable-expert-parallel"},
-	{"weights", "quantization quant dtype precision"},
+	{"instances", "num-replicas num-instances replica-count workers pods servers nodes"},
+	{"tp", "tensor-parallel"},
+	{"pp", "pipeline-parallel"},
+	{"dp", "dp-size"},
+	{"ep", "expert-parallel-size enable-expert-parallel"},
+	{"weights", "quant dtype precision"},
+	{"max-model-len", "context context-len context-size context-window max-context ctx-size num-ctx"},
+	{"max-num-seqs", BatchSize},
+	{"prefill-instances", "prefill prefill-replicas prefill-workers num-prefill"},
+	{"decode-instances", "decode decode-replicas decode-workers num-decode"},
 	{"deployment", "manifest k8s helm compose"},
 	{"price", "cost gpu-cost gpu-price cost-per-hour"},
 	{"model", "model-path model-names served-model-name m model-name model-id"},
@@ -102,6 +107,24 @@ var Flags = Table{
 	{"out", "report-json report-jsonl save-result save-detailed result-dir result-filename"},
 	{"out", "artifact-dir output-artifact-dir profile-export-file profile-export-prefix"},
 	{"quiet", "disable-tqdm"},
+}...)
+
+// acceptedNames pairs our flags with their aliases and the engines' flags, for the places that do not take those.
+func acceptedNames() (table Table) {
+	for _, flag := range tunable.AllFlags() {
+		if ours := tunable.FlagFor(flag.Key).Name; flag.Group == tunable.OfEngine && ours != "" {
+			table = append(table, Row{ours, flag.Name})
+		} else if flag.Aliases != nil {
+			table = append(table, Row{flag.Name, strings.Join(flag.Aliases, " ")})
+		}
+	}
+	return table
+}
+
+// Routers holds everyday words for the modes of a router.
+var Routers = Table{
+	{"session_affinity", "sticky sticky-session sticky-sessions"},
+	{"cache_aware", "prefix prefix-aware prefix-cache"},
 }
 
 const warmUpCountFlags = "num-warmups warmup-request-count num-warmup-requests num-warmup-sessions"

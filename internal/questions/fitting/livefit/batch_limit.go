@@ -147,10 +147,9 @@ func (p *Probe) BatchLimit() string {
 
 	lowerBound := max(1, bursts.Running, maxConcurrentStreams(filepath.Join(p.dir, heavyLoad))/numDecodeRanks(p.plan))
 	return fmt.Sprintf(
-		"The server's batch limit is at least %s, and is assumed to be %s: if you know it, add --set %s=N.",
+		"The server's batch limit is at least %s, and is assumed to be %s: if you know it, add --max-num-seqs N.",
 		human.Count(float64(lowerBound)),
-		human.Count(float64(p.plan.Pools[0].Engine.MaxNumSeqs)),
-		tunable.MaxNumSeqs)
+		human.Count(float64(p.plan.Pools[0].Engine.MaxNumSeqs)))
 }
 
 // maxConcurrentStreams returns how many requests of a run were surely decoded at once, or 0 if it cannot be read. A

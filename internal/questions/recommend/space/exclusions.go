@@ -207,7 +207,7 @@ func (sp *Space) contextFinding() (findings metrics.Findings) {
 		findings.Add("unused_context",
 			"%d of %d configurations would not start with so long a context, although the longest request has only %d tokens: %s.",
 			n, len(sp.shapes)+len(sp.excludedShapes), longest,
-			advice.On("engine.max_model_len", "set engine.max_model_len=%d to search them too", longest).To(longest))
+			advice.On("engine.max_model_len", "add --max-model-len %d to search them too", longest).To(longest))
 	}
 	return findings
 }

@@ -282,8 +282,8 @@ func (s *Scope) checkCanServe(plan *run.Plan, role metrics.Pool) error {
 					longestCall, pool.ModelName(), sharded.Model.Positions).
 					Wrap(errBeyondContext).
 					Advise(tunable.MaxModelLen,
-						"Add --set %s=%d, which counts longer calls as misses, or a larger value if your servers extend the context.",
-						tunable.MaxModelLen, sharded.Model.Positions)
+						"Add --max-model-len %d, which counts longer calls as misses, or a larger value if your servers extend the context.",
+						sharded.Model.Positions)
 			}
 			longestCall = sharded.Model.Positions // assumed calls are sampled to fit the context
 		}

@@ -1,0 +1,174 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+)
+
+//go:generate go test -run ^TestThePageOfCommandsIsCurrent$ -update
+
+// sharedFlagGroup is a set of flags that the page describes once.
+type sharedFlagGroup struct {
+	heading string
+	flags   []*pflag.Flag
+}
+
+// sharedFlagGroups returns the groups in the help of simulate, which other commands have too.
+func sharedFlagGroups(root *cobra.Command) (groups []sharedFlagGroup) {
+	simulate, _, _ := root.Find([]string{"simulate"})
+	for _, heading := range []string{systemGroup, loadGroup, windowGroup, readingGroup} {
+		flags := lists.Filter(visibleFlags(simulate), func(flag *pflag.Flag) bool { return groupOf(flag) == heading })
+		groups = append(groups, sharedFlagGroup{heading, flags})
+	}
+	return groups
+}
+
+func headingLink(heading string) string {
+	return fmt.Sprintf("[%s](#%s)", heading, strings.ReplaceAll(strings.ToLower(heading), " ", "-"))
+}
+
+func flagInCode(name string) string { return "`--" + name + "`" }
+
+var markdownEscaper = strings.NewReplacer("|", `\|`, "<", `\<`, "*", `\*`)
+
+func flagsTable(flags []*pflag.Flag) string {
+	if len(flags) == 0 {
+		return ""
+	}
+
+	table := "\n| flag | meaning |\n|---|---|\n"
+	for _, flag := range flags {
+		placeholder, meaning := pflag.UnquoteUsage(flag)
+		form := flagInCode(human.Join(" ", flag.Name, strings.ReplaceAll(placeholder, "|", `\|`)))
+		if flag.Shorthand != "" {
+			form += ", `-" + flag.Shorthand + "`"
+		}
+		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, flag.DefValue) {
+			meaning += " (default: " + flag.DefValue + ")"
+		}
+		table += "| " + form + " | " + markdownEscaper.Replace(meaning) + " |\n"
+	}
+	return table
+}
+
+// commandSection describes a command. It links to each shared group of which the command has most flags.
+func commandSection(cmd *cobra.Command, groups []sharedFlagGroup) string {
+	ownFlags := visibleFlags(cmd)
+	var links []string
+	for _, group := range groups {
+		var sameFlags []*pflag.Flag
+		var missingNames []string
+		for _, shared := range group.flags {
+			if flag := cmd.Flags().Lookup(shared.Name); flag == nil {
+				missingNames = append(missingNames, flagInCode(shared.Name))
+			} else if flag.Usage == shared.Usage {
+				sameFlags = append(sameFlags, flag)
+			}
+		}
+		if 2*len(sameFlags) <= len(group.flags) {
+			continue
+		}
+
+		ownFlags = slices.DeleteFunc(ownFlags, func(flag *pflag.Flag) bool { return slices.Contains(sameFlags, flag) })
+		link := headingLink(group.heading)
+		if missingNames != nil {
+			link += " (without " + usererr.And(missingNames) + ")"
+		}
+		links = append(links, link)
+	}
+
+	usage := strings.TrimSuffix(cmd.UseLine(), " [flags]")
+	section := fmt.Sprintf("\n### %s\n\n`%s`\n\n%s.", commandName(cmd), usage, cmd.Short)
+	if links != nil {
+		section += " It takes the shared flags under " + usererr.And(links) + "."
+	}
+	if cmd.Name() == "sweep" {
+		section += " With `--target`, it also takes the flags of [replay](#replay)."
+	}
+	return section + "\n" + flagsTable(ownFlags)
+}
+
+func aliasRows() (rows string) {
+	for _, row := range tunable.AllFlags() {
+		if row.Aliases == nil {
+			continue
+		}
+		rows += "| " + flagInCode(strings.Join(row.Aliases, "`, `--")) + " | " + flagInCode(row.Name)
+		if tunable.NeedsGeneratedTraffic(row.Aliases[0]) {
+			rows += ", without a trace"
+		}
+		rows += " |\n"
+	}
+	return rows
+}
+
+func engineFlagRows() (rows string) {
+	for _, engine := range []string{"", "vllm", "sglang"} {
+		var names []string
+		for _, row := range tunable.FlagsIn(tunable.OfEngine) {
+			if row.Engine == engine {
+				names = append(names, flagInCode(row.Name))
+			}
+		}
+		rows += "| " + cmp.Or(engine, "both") + " | " + strings.Join(names, ", ") + " |\n"
+	}
+	return rows
+}
+
+// commandsPage returns docs/commands.md. It fills the lines of a template that are in braces.
+func commandsPage(root *cobra.Command, template string) string {
+	groups := sharedFlagGroups(root)
+	var sharedSections, commandSections string
+	for _, group := range groups {
+		sharedSections += "\n### " + group.heading + "\n" + flagsTable(group.flags)
+	}
+
+	var links []string
+	for _, cmd := range allCommands(root) {
+		if !onlyGroups(cmd) && !cmd.Hidden {
+			links = append(links, headingLink(commandName(cmd)))
+			commandSections += commandSection(cmd, groups)
+		}
+	}
+
+	return strings.NewReplacer(
+		"{index}", strings.Join(links, " · "),
+		"{commands}\n", commandSections,
+		"{shared flags}\n", sharedSections,
+		"{aliases}\n", aliasRows(),
+		"{engine flags}\n", engineFlagRows(),
+	).Replace(template)
+}
+
+func TestThePageOfCommandsIsCurrent(t *testing.T) {
+	const file = "../../docs/commands.md"
+	want := commandsPage(newRoot(), textIn(t, "testdata/commands_page.txt"))
+	if *update {
+		expect.NoError(t, os.WriteFile(file, []byte(want), 0o666))
+	}
+
+	if textIn(t, file) != want {
+		t.Error("docs/commands.md is out of date: run go generate -run PageOfCommands ./cmd/cli, or make docs")
+	}
+	for _, cmd := range allCommands(newRoot()) {
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+			isNamed := strings.Contains(want, flagInCode(flag.Name)) || strings.Contains(want, "`--"+flag.Name+" ")
+			if !isNamed && !cmd.Hidden {
+				t.Errorf("the page lacks --%s of %s", flag.Name, cmd.CommandPath())
+			}
+		})
+	}
+}

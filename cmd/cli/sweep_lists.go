@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/latency/predict"
+)
+
+// listValue lets a flag of sweep take a list, which becomes an axis.
+type listValue struct {
+	pflag.Value
+	row        tunable.Flag
+	sweepFlags *sweepFlags
+
+	list           string // "" if the flag has a single value
+	numEarlierVary int    // how often --vary precedes the list
+}
+
+func (v *listValue) String() string { return cmp.Or(v.list, v.Value.String()) }
+
+func (v *listValue) Set(text string) error {
+	f := v.sweepFlags
+	f.listFlags = slices.DeleteFunc(f.listFlags, func(other *listValue) bool { return other == v })
+	v.list = ""
+	if !isList(v.row, text) {
+		return v.Value.Set(text)
+	}
+
+	v.list = text
+	v.numEarlierVary = len(f.vary)
+	f.listFlags = append(f.listFlags, v)
+	return nil
+}
+
+// acceptLists lets the flags of the fleet and the load take lists, unless a comma has a meaning in their values.
+func (f *sweepFlags) acceptLists(flags *pflag.FlagSet) {
+	for _, row := range slices.Concat(f.keyFlags.shortFlags, tunable.FlagsIn(tunable.Window)) {
+		keepsCommas := row.Kind == tunable.Verbatim || (row.Group == tunable.Reading && row.Kind != tunable.Tokens)
+		if !keepsCommas && row.Kind != tunable.Switch {
+			flag := flags.Lookup(row.Name)
+			flag.Value = &listValue{Value: flag.Value, row: row, sweepFlags: f}
+		}
+	}
+}
+
+var wholeNumberRange = regexp.MustCompile(`^\d+[kK]?\.\.\d+[kK]?$`)
+
+// isList reports whether a flag's value is a list or a range, and not one value that has a comma.
+func isList(row tunable.Flag, text string) bool {
+	if !strings.Contains(text, ",") {
+		return wholeNumberRange.MatchString(text)
+	}
+
+	switch row.Key {
+	case tunable.GPU, tunable.Model:
+		return !pathExists(text) && !isOneGPU(text)
+	case tunable.Weights: // formats for the parts of one model
+		return !strings.Contains(text, "=")
+	}
+	return true
+}
+
+// isOneGPU reports whether a text is the name of a GPU as a whole, such as "A100, 40GB".
+func isOneGPU(text string) bool {
+	name, _ := deploy.CutGPUCount(text)
+	_, err := predict.GPU(name)
+	return err == nil
+}
+
+var (
+	itemWithLeadingZero = regexp.MustCompile(`,0\d`)
+	groupedTokenCount   = regexp.MustCompile(`^\d\d?,\d{3}$`)
+)
+
+// validate refuses a list that may be meant as one value, or that counts GPUs.
+func (v *listValue) validate(flag string) error {
+	countsTokens := v.row.Kind == tunable.Tokens
+	isZero := func(item string) bool { return isSameValue(strings.TrimSpace(item), "0") }
+
+	hasGPUCount := func(item string) bool {
+		_, count := deploy.CutGPUCount(item)
+		return count > 0
+	}
+
+	var remedy string
+	switch {
+	case v.row.Key == tunable.GPU && slices.ContainsFunc(strings.Split(v.list, ","), hasGPUCount):
+		return usererr.New("a list in --gpu cannot have counts, but is %s", v.list).OfFlag(flag).
+			Remedy("List only the types, and give the layout with --tp and --instances.")
+	case sweep.IsLoad(v.row.Key) && slices.ContainsFunc(strings.Split(v.list, ","), isZero):
+		remedy = "Write a fraction with a point, such as 0.5. A load must be above 0."
+	case itemWithLeadingZero.MatchString(v.list), countsTokens && groupedTokenCount.MatchString(v.list):
+		remedy = "Write each number without commas, and a fraction with a point."
+	case countsTokens && strings.Contains(v.list, ".."):
+		remedy = "Give one count of tokens. Generated lengths vary around their mean, as far as trace.spread says."
+	default:
+		return nil
+	}
+	return usererr.New("%s %s may be one value or several", flag, v.list).OfFlag(flag).
+		Remedy("%s", remedy).
+		Remedy("To run a trial for each of several values, use --vary %s=A,B.", v.row.Name)
+}
+
+// withListAxes adds the axes of the lists to a grid that ends in those of --vary. The axes keep the order of the command
+// line, but loads come last.
+func (f *sweepFlags) withListAxes(flags *pflag.FlagSet, grid sweep.Grid) (sweep.Grid, error) {
+	firstVary := len(grid) - len(f.vary)
+	numAdded := 0
+	for _, value := range f.listFlags {
+		if value.row.Key == tunable.Model && flags.Changed("target") { // a served name may be any text
+			continue
+		}
+
+		flag := "--" + asTyped(flags, value.row).Name
+		if err := value.validate(flag); err != nil {
+			return nil, err
+		}
+		axis, err := axisOfFlag(flag+" "+value.list, value.row, value.list)
+		if err != nil {
+			return nil, err
+		}
+
+		grid = slices.Insert(grid, firstVary+value.numEarlierVary+numAdded, axis)
+		numAdded++
+		flags.Lookup(value.row.Name).Changed = false // the axis sets the value
+	}
+	if numAdded == 0 {
+		return grid, nil
+	}
+
+	isLoad := func(axis keys.Axis) bool { return sweep.IsLoad(axis.Name) }
+	loads := lists.Filter(grid, isLoad)
+	return append(slices.DeleteFunc(grid, isLoad), loads...), nil
+}
