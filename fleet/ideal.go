@@ -72,7 +72,7 @@ func (a *Attainment) Row(r *metrics.Row) {
 			r.Status == metrics.Completed && !r.CutShort() && a.SLA.Good(r))
 	}
 	if r.Reason != metrics.TimeCap && !a.Overflow && a.SLA.HasObjectives() {
-		a.objectiveWindows().At(r.ArrivalMs).Add(r)
+		slo.AddRow(a.objectiveWindows().At(r.ArrivalMs), r)
 	}
 	if !a.Overflow {
 		a.queues.Add(int(r.ArrivalMs/a.WindowMs), r, a.SLA)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -179,7 +180,7 @@ func (s *Summary) tooFewSamples() (sentence string) {
 		}
 	}
 	for _, r := range s.Objectives.Sorted() {
-		check("A "+r.Statistic, r.Percent()/100, r.Samples, r.sampleNoun(), r.Class)
+		check("A "+r.Statistic, r.Percent()/100, r.Samples, objective.SampleNoun(r.Objective), r.Class)
 	}
 
 	sla := &s.Goodput.SLA

@@ -5,83 +5,29 @@ import (
 	"math"
 	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/metrics/column"
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// Objective limits a statistic of a latency, such as the p95 of TTFT: an item of `sla.objectives:`. It holds if the
-// costs of its samples stay within their budget. Costs add up, so any part of a run can be checked like the whole.
-type Objective struct {
-	Metric    string  `yaml:"metric" json:"metric" doc:"ttft, tpot, e2e, or itl for the single gaps of all requests"`
-	Statistic string  `yaml:"statistic" json:"statistic" doc:"mean, median, max, or a percentile such as p95"`
-	LimitMs   float64 `yaml:"limit_ms" json:"limit_ms" doc:"maximum of that statistic"`
-}
+// Objective limits a statistic of a latency: an item of `sla.objectives:`. Its Metric is "ttft", "tpot", "e2e" or "itl",
+// its Statistic is "mean", "median", "max" or a percentile such as "p95", and LimitMs is the maximum of that statistic.
+type Objective = objective.Objective
+
+// ObjectiveResult is an [Objective] with the fields Class, ValueMs, Samples and BudgetUsed, which docs/slo.md defines.
+type ObjectiveResult = objective.Result
+
+// ObjectiveResults has a result for each objective, and for each class if classes have their own SLO.
+type ObjectiveResults = objective.Results
 
 var (
 	requestMetricsByName = map[string]int{"ttft": ttftMetric, "tpot": tpotMetric, "e2e": e2eMetric}
 	percentilePattern    = regexp.MustCompile(`^p\d+(\.\d+)?$`)
 )
-
-// IsMean reports whether the statistic is the mean. All others are percentiles.
-func (o Objective) IsMean() bool { return o.Statistic == "mean" }
-
-// LimitsGaps reports whether the samples are single gaps between tokens instead of requests.
-func (o Objective) LimitsGaps() bool { return o.Metric == "itl" }
-
-// LimitsDecoding reports whether only the tokens after the first count.
-func (o Objective) LimitsDecoding() bool { return o.Metric == "tpot" || o.LimitsGaps() }
-
-// Percent returns the level of a percentile, which is 100 for the maximum. It is 0 for the mean.
-func (o Objective) Percent() float64 {
-	switch o.Statistic {
-	case "mean":
-		return 0
-	case "median":
-		return 50
-	case "max":
-		return 100
-	}
-	percent, _ := strconv.ParseFloat(strings.TrimPrefix(o.Statistic, "p"), 64) // [SLA.Validate] reports errors
-	return percent
-}
-
-// Budget returns the total cost that n samples may have. For a mean, a sample costs its time ÷ the limit. For a
-// percentile, it costs 1 if it exceeds the limit, which the samples above [column.Rank] may do. The added half keeps
-// the budget of a maximum above 0.
-func (o Objective) Budget(n int64) float64 {
-	n = max(1, n)
-	if o.IsMean() {
-		return float64(n)
-	}
-	return float64(n-1-column.Rank(n, o.Percent())) + 0.5
-}
-
-// Name returns a name such as "p99 ITL".
-func (o Objective) Name() string {
-	return human.Printable(o.Statistic + " " + strings.ToUpper(o.Metric))
-}
-
-func (o Objective) String() string {
-	text := o.Name() + " ≤ " + human.Bound(o.LimitMs)
-	if o.LimitsGaps() {
-		text += " (single gaps)"
-	}
-	return text
-}
-
-func (o Objective) sampleNoun() string {
-	if o.LimitsGaps() {
-		return "gap"
-	}
-	return "request"
-}
 
 // checkObjectives validates a list. classPrefix is the start of a class's keys, or "" for the common objectives.
 func checkObjectives(p *setting.Problems, classPrefix string, objectives []Objective) {
@@ -95,7 +41,7 @@ func checkObjectives(p *setting.Problems, classPrefix string, objectives []Objec
 		}
 
 		isNamed := slices.Contains([]string{"mean", "median", "max"}, o.Statistic)
-		isPercentile := percentilePattern.MatchString(o.Statistic) && o.Percent() > 0 && o.Percent() <= 100
+		isPercentile := percentilePattern.MatchString(o.Statistic) && o.Percent() >= 1 && o.Percent() <= 100
 		p.Check(isNamed || isPercentile, key+"statistic", o.Statistic, "mean, median, max, or a percentile such as p95")
 		p.Check(o.LimitMs > 0 && o.LimitMs <= math.MaxFloat64, key+"limit_ms", o.LimitMs, "a finite time above 0 ms")
 
@@ -162,8 +108,7 @@ func smallerLimit(a, b *float64) *float64 {
 	return a
 }
 
-// Texts formats the two parts of an SLO. A part that it lacks is "".
-func (s *SLA) Texts() (objectives, plainLimits string) {
+func (s *SLA) formatObjectives() (objectives string) {
 	for _, class := range slices.Concat([]ClassSLA{{}}, s.OwnTargets()) {
 		text := ""
 		for _, o := range s.ObjectivesFor(class.Name) {
@@ -174,5 +119,5 @@ func (s *SLA) Texts() (objectives, plainLimits string) {
 		}
 		objectives = human.Join("; ", objectives, text)
 	}
-	return objectives, s.formatPlainLimits()
+	return objectives
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -12,12 +13,12 @@ import (
 // quarter of an hour, and the time after a common start. It is nil in a run without objectives.
 type objectivePeriods struct {
 	sla             *SLA
-	quartersByIndex map[float64]*ObjectiveTally
-	afterStart      ObjectiveTally
+	quartersByIndex map[float64]*objective.Tally
+	afterStart      objective.Tally
 	// Gaps may be collected before the requests that fix those parts, so they wait in short slots.
-	gapsBySlotMs map[float64]*ObjectiveTally
+	gapsBySlotMs map[float64]*objective.Tally
 
-	lastSlot               *ObjectiveTally // that of the last gap
+	lastSlot               *objective.Tally // that of the last gap
 	slotStartMs, slotEndMs float64
 }
 
@@ -27,15 +28,15 @@ func newObjectivePeriods(sla *SLA) *objectivePeriods {
 	}
 	return &objectivePeriods{
 		sla:             sla,
-		quartersByIndex: map[float64]*ObjectiveTally{},
-		afterStart:      ObjectiveTally{SLA: sla},
-		gapsBySlotMs:    map[float64]*ObjectiveTally{},
+		quartersByIndex: map[float64]*objective.Tally{},
+		afterStart:      objective.NewTally(sla),
+		gapsBySlotMs:    map[float64]*objective.Tally{},
 	}
 }
 
-func (p *objectivePeriods) tallyAt(tallies map[float64]*ObjectiveTally, key float64) *ObjectiveTally {
+func (p *objectivePeriods) tallyAt(tallies map[float64]*objective.Tally, key float64) *objective.Tally {
 	if tallies[key] == nil {
-		tallies[key] = &ObjectiveTally{SLA: p.sla}
+		tallies[key] = new(objective.NewTally(p.sla))
 	}
 	return tallies[key]
 }
@@ -46,9 +47,17 @@ func (t *Tally) countInPeriods(r *Row) {
 	if p == nil {
 		return
 	}
-	p.tallyAt(p.quartersByIndex, t.quarters.quarterIndex).Add(r)
+	addRowCosts(p.tallyAt(p.quartersByIndex, t.quarters.quarterIndex), r)
 	if r.Status != Completed || r.ArrivalMs >= t.commonStart.allServedMs {
-		p.afterStart.Add(r)
+		addRowCosts(&p.afterStart, r)
+	}
+}
+
+func addRowCosts(tally *objective.Tally, r *Row) {
+	if r.Status == Completed {
+		tally.AddTimes(r.Class, r.TTFTMs(), r.TPOTMs(), r.E2EMs(), r.OutputTokens)
+	} else {
+		tally.AddLost(r.Class, 1)
 	}
 }
 
@@ -99,11 +108,11 @@ func (t *Tally) warnOfObjectivePeak(s *Summary) {
 	maxRise := minQuarterDip - attainmentTolerance
 	for _, index := range slices.Sorted(maps.Keys(p.quartersByIndex)) {
 		for _, r := range p.quartersByIndex[index].Results() {
-			overall := s.Objectives.Find(r)
+			overall := objective.Find(s.Objectives, r)
 			if overall == nil || !r.Missed() || r.Samples < minQuarterRequests {
 				continue
 			}
-			if rise := r.MeanCost() - overall.MeanCost(); rise > maxRise {
+			if rise := objective.MeanCost(r) - objective.MeanCost(*overall); rise > maxRise {
 				worst, maxRise = &r, rise
 				worstStartMs = firstMs + float64(index*quarterMs)
 			}
@@ -112,13 +121,13 @@ func (t *Tally) warnOfObjectivePeak(s *Summary) {
 
 	if worst != nil {
 		s.Findings.Add("peak_missed", "In the 15 minutes from %s, %v, against %s in the whole run: %s.",
-			human.Clock(worstStartMs), worst, s.Objectives.Find(*worst).FormatValue(), windowAdvice)
+			human.Clock(worstStartMs), worst, objective.FormatValue(*objective.Find(s.Objectives, *worst)), windowAdvice)
 	}
 }
 
 // blameStartForObjectives adds a finding if the missed objectives would hold without the common start.
 func (t *Tally) blameStartForObjectives(s *Summary, start *Start) {
-	later := ObjectiveTally{SLA: t.setup.SLA}
+	later := objective.NewTally(t.setup.SLA)
 	later.Merge(&t.periods.afterStart)
 	for slotMs, gaps := range t.periods.gapsBySlotMs {
 		if slotMs > t.commonStart.allServedMs {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
@@ -50,10 +51,13 @@ type measuredSamples struct {
 }
 
 func (m measuredSamples) check(o Objective) (result ObjectiveResult, err error) {
-	costs := objectiveCosts{Objective: o, hasLongAnswers: m.counts.outputTokens > m.counts.Calls-m.counts.Lost}
+	costs := objective.Costs{Objective: o}
+	if numCompleted := m.counts.Calls - m.counts.Lost; numCompleted > 0 && m.counts.outputTokens <= numCompleted {
+		costs.MaxOutputTokens = 1
+	}
 	if !o.LimitsGaps() {
-		costs.numRequests = m.counts.Calls
-		costs.numLost = m.counts.Lost
+		costs.NumRequests = m.counts.Calls
+		costs.NumLost = m.counts.Lost
 	}
 
 	var columns []*column.Column
@@ -63,26 +67,26 @@ func (m measuredSamples) check(o Objective) (result ObjectiveResult, err error) 
 			samples = g.columns[requestMetricsByName[o.Metric]]
 		}
 		columns = append(columns, samples)
-		if err := samples.Values(costs.addSamples); err != nil {
+		if err := samples.Values(costs.AddSamples); err != nil {
 			return result, err
 		}
 	}
 
 	valueMs, err := exactValueMs(&costs, m.latencies.of(o), columns)
-	return costs.result(m.class, valueMs), err
+	return costs.Result(m.class, valueMs), err
 }
 
 // exactValueMs returns the statistic of the samples in the columns, whose distribution is d, or NaN.
-func exactValueMs(costs *objectiveCosts, d *Distribution, columns []*column.Column) (float64, error) {
+func exactValueMs(costs *objective.Costs, d *Distribution, columns []*column.Column) (float64, error) {
 	if costs.IsMean() {
-		return d.Mean * ratio(float64(d.N), float64(costs.numTimed)), nil
+		return d.Mean * ratio(float64(d.N), float64(costs.NumTimed)), nil
 	}
-	if costs.rank() >= costs.numTimed {
+	if costs.Rank() >= costs.NumTimed {
 		return math.NaN(), nil
 	}
 
-	numZeroGaps := d.N - costs.numTimed
-	rank := numZeroGaps + costs.rank()
+	numZeroGaps := d.N - costs.NumTimed
+	rank := numZeroGaps + costs.Rank()
 	if ms, known := d.valuesByRank()[rank]; known {
 		return ms, nil
 	}
@@ -122,10 +126,10 @@ func (d *Distribution) valuesByRank() map[int64]float64 {
 // give different verdicts.
 func (l *Latencies) Check(o Objective, numLost int64) ObjectiveResult {
 	d := l.of(o)
-	costs := objectiveCosts{Objective: o, numTimed: d.N, numLost: numLost}
+	costs := objective.Costs{Objective: o, NumTimed: d.N, NumLost: numLost}
 	if o.LimitsGaps() {
-		costs.numLost = 0
-		costs.numTimed = cmp.Or(max(0, l.Rate.N), d.N) // only gaps above 0 have a rate
+		costs.NumLost = 0
+		costs.NumTimed = cmp.Or(max(0, l.Rate.N), d.N) // only gaps above 0 have a rate
 	}
 
 	unmeasured := ObjectiveResult{Objective: o}
@@ -133,24 +137,24 @@ func (l *Latencies) Check(o Objective, numLost int64) ObjectiveResult {
 	case d.N <= 0, o.IsMean() && !(d.Mean > 0):
 		return unmeasured
 	case o.IsMean():
-		return costs.result("", d.Mean*ratio(float64(d.N), float64(costs.numTimed)))
+		return costs.Result("", d.Mean*ratio(float64(d.N), float64(costs.NumTimed)))
 	}
 
-	valueMs, maxOver := math.NaN(), costs.numTimed
+	valueMs, maxOver := math.NaN(), costs.NumTimed
 	for rank, ms := range d.valuesByRank() {
 		if ms > o.LimitMs {
-			costs.numOver = max(costs.numOver, d.N-rank)
+			costs.NumOver = max(costs.NumOver, d.N-rank)
 		} else {
 			maxOver = min(maxOver, d.N-1-rank)
 		}
-		if rank == d.N-costs.numTimed+costs.rank() {
+		if rank == d.N-costs.NumTimed+costs.Rank() {
 			valueMs = ms
 		}
 	}
 
-	atBest := costs.result("", valueMs)
-	costs.numOver = maxOver
-	if costs.result("", valueMs).Missed() != atBest.Missed() {
+	atBest := costs.Result("", valueMs)
+	costs.NumOver = maxOver
+	if costs.Result("", valueMs).Missed() != atBest.Missed() {
 		return unmeasured
 	}
 	return atBest

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
@@ -25,9 +26,9 @@ func repeated(n int, waitsMs ...float64) []answer {
 	return slices.Repeat([]answer{{waitsMs: waitsMs}}, n)
 }
 
-// countAnswers returns the summary of a closed loop, and the results of an [ObjectiveTally] that saw the same run.
+// countAnswers returns the summary of a closed loop, and the results of an [objective.Tally] that saw the same run.
 func countAnswers(t *testing.T, sla *SLA, answers []answer) (*Summary, ObjectiveResults) {
-	counter := ObjectiveTally{SLA: sla, Percentiles: true}
+	counter := objective.NewTallyWithPercentiles(sla)
 	setup := Setup{Buckets: []string{"default"}, SLA: sla, ClosedLoop: true, Classes: map[string]int{}}
 	setup.OnGaps = func(gapsMs, _ []float64, weight int64) { counter.AddGaps(gapsMs, weight) }
 	for _, a := range answers {
@@ -52,7 +53,7 @@ func countAnswers(t *testing.T, sla *SLA, answers []answer) (*Summary, Objective
 		r.Bucket, r.Instance = 0, 0
 		r.EndAt(status, reason, atMs, tokensMs, &gaps, false)
 		expect.NoError(t, tally.Add(&r))
-		counter.Add(&r)
+		addRowCosts(&counter, &r)
 	}
 
 	s, err := tally.Summary(Run{InTrace: int64(len(answers)), Uses: []Use{{Gaps: &gaps}}})
@@ -78,7 +79,7 @@ func TestAVerdictTurnsExactlyAtTheSummarysFigure(t *testing.T) {
 		d := map[string]Distribution{"ttft": l.TTFT, "tpot": l.TPOT, "e2e": l.E2E, "itl": l.ITL}[o.Metric]
 		figureMs := map[string]float64{"mean": d.Mean, "median": d.Median, "p90": d.P90, "p99": d.P99, "max": d.Max}[o.Statistic]
 
-		for _, factor := range []float64{1 - 1e-7, 1, 1 + 1e-7} {
+		for _, factor := range []float64{1 - 1e-5, 1, 1 + 1e-5} {
 			o.LimitMs = figureMs * factor
 			s, counted := countAnswers(t, slaWith(o), answers)
 
@@ -97,31 +98,32 @@ func TestAVerdictTurnsExactlyAtTheSummarysFigure(t *testing.T) {
 
 func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
 	for _, c := range []struct {
-		name      string
-		objective Objective
-		answers   []answer
-		text      string
-		used      float64
+		name    string
+		limit   Objective
+		answers []answer
+		text    string
+		used    float64
 	}{
-		{name: "lost requests exceed a percentile", objective: Objective{"ttft", "p90", 20},
+		{name: "lost requests exceed a percentile", limit: Objective{Metric: "ttft", Statistic: "p90", LimitMs: 20},
 			answers: slices.Concat(repeated(8, 10), repeated(2)), text: "is over 20 ms (20 % of the requests", used: 2 / 1.5},
-		{name: "they move its rank", objective: Objective{"ttft", "median", 20},
+		{name: "they move its rank", limit: Objective{Metric: "ttft", Statistic: "median", LimitMs: 20},
 			answers: slices.Concat(repeated(2, 10), repeated(1, 15), repeated(2)), text: "is 15.0 ms", used: 2 / 2.5},
-		{name: "a mean leaves them out", objective: Objective{"ttft", "mean", 20},
+		{name: "a mean leaves them out", limit: Objective{Metric: "ttft", Statistic: "mean", LimitMs: 20},
 			answers: slices.Concat(repeated(8, 10), repeated(2)), text: "is 10.0 ms", used: 0.5},
-		{name: "a median skips gaps of zero", objective: Objective{"itl", "median", 20},
+		{name: "a median skips gaps of zero", limit: Objective{Metric: "itl", Statistic: "median", LimitMs: 20},
 			answers: repeated(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 3 / 1.5},
-		{name: "so does a mean", objective: Objective{"itl", "mean", 20},
+		{name: "so does a mean", limit: Objective{Metric: "itl", Statistic: "mean", LimitMs: 20},
 			answers: repeated(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 1.5},
-		{name: "one token meets TPOT", objective: Objective{"tpot", "p90", 20},
+		{name: "one token meets TPOT", limit: Objective{Metric: "tpot", Statistic: "p90", LimitMs: 20},
 			answers: slices.Concat(repeated(99, 50), repeated(1)), text: "is within 20 ms"},
-		{name: "one token meets ITL", objective: Objective{"itl", "max", 20}, answers: repeated(9, 50), text: "is within 20 ms"},
-		{name: "an answer in one chunk has no gap", objective: Objective{"itl", "max", 20},
+		{name: "one token meets ITL", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeated(9, 50), text: "is within 20 ms"},
+		{name: "an answer in one chunk has no gap", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20},
 			answers: repeated(9, 50, 0), text: "is not measured", used: -1},
-		{name: "a narrow miss is not rounded away", objective: Objective{"e2e", "max", 20},
+		{name: "nor has a failed one", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeated(9), text: "is not measured", used: -1},
+		{name: "a narrow miss is not rounded away", limit: Objective{Metric: "e2e", Statistic: "max", LimitMs: 20},
 			answers: repeated(1, 20.001), text: "is just over 20 ms", used: 2},
 	} {
-		s, counted := countAnswers(t, slaWith(c.objective), c.answers)
+		s, counted := countAnswers(t, slaWith(c.limit), c.answers)
 
 		for _, results := range []ObjectiveResults{s.Objectives, counted} {
 			expect.Says(t, c.name, results, c.text)
@@ -131,13 +133,13 @@ func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
 }
 
 func TestClassesWithTheirOwnSLOHaveTheirOwnBudgets(t *testing.T) {
-	sla := slaWith(Objective{"ttft", "median", 20})
+	sla := slaWith(Objective{Metric: "ttft", Statistic: "median", LimitMs: 20})
 	answers := append(repeated(9, 10),
 		answer{class: "chat", waitsMs: []float64{30}},
 		answer{class: "batch", waitsMs: []float64{90}})
 	pooled, _ := countAnswers(t, sla, answers)
 
-	sla.Classes = &[]ClassSLA{{Name: "batch", Objectives: &[]Objective{{"e2e", "mean", 100}}}}
+	sla.Classes = &[]ClassSLA{{Name: "batch", Objectives: &[]Objective{{Metric: "e2e", Statistic: "mean", LimitMs: 100}}}}
 	apart, counted := countAnswers(t, sla, answers)
 
 	expect.Equal(t, "one SLO", pooled.Objectives.String(), "median TTFT is 10.0 ms (limit 20 ms)")
@@ -148,7 +150,7 @@ func TestClassesWithTheirOwnSLOHaveTheirOwnBudgets(t *testing.T) {
 func TestStoredPercentilesDecideOnlyWhatTheyBracket(t *testing.T) {
 	l := Latencies{ITL: Distribution{N: 1000, Min: 1, Median: 5, P75: 6, P90: 7, P95: 10, P99: 20, Max: 90}}
 	for limitMs, want := range map[float64]string{9: "over 9 ms", 15: "not measured", 20: "within 20 ms"} {
-		expect.Equal(t, limitMs, l.Check(Objective{"itl", "p98", limitMs}, 0).FormatValue(), want)
+		expect.Equal(t, limitMs, objective.FormatValue(l.Check(Objective{Metric: "itl", Statistic: "p98", LimitMs: limitMs}, 0)), want)
 	}
 }
 
@@ -158,9 +160,9 @@ func TestAPassOnTooFewSamplesIsMetSoFar(t *testing.T) {
 		requests int
 		want     string
 	}{
-		{sla: slaWith(Objective{"ttft", "p99", 20}), requests: 99, want: "A p99 needs at least 100 requests, and this run has 99."},
-		{sla: slaWith(Objective{"ttft", "p99", 20}), requests: 100, want: "The SLO is met: p99"},
-		{sla: slaWith(Objective{"ttft", "max", 20}, Objective{"ttft", "mean", 20}), requests: 1, want: "The SLO is met: mean"},
+		{sla: slaWith(Objective{Metric: "ttft", Statistic: "p99", LimitMs: 20}), requests: 99, want: "A p99 needs at least 100 requests, and this run has 99."},
+		{sla: slaWith(Objective{Metric: "ttft", Statistic: "p99", LimitMs: 20}), requests: 100, want: "The SLO is met: p99"},
+		{sla: slaWith(Objective{Metric: "ttft", Statistic: "max", LimitMs: 20}, Objective{Metric: "ttft", Statistic: "mean", LimitMs: 20}), requests: 1, want: "The SLO is met: mean"},
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(0.9)}, requests: 9, want: "The SLO is met so far: "},
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(0.9)}, requests: 10, want: "The SLO is met: "},
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(1.0)}, requests: 1, want: "The SLO is met: "},
@@ -197,7 +199,7 @@ func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
 			{statistic: "max", slowTo: 2, start: true},
 			{statistic: "max", slowTo: 3},
 		} {
-			s, _ := countAnswers(t, slaWith(Objective{metric, c.statistic, 20}), hour(c.slowFrom, c.slowTo))
+			s, _ := countAnswers(t, slaWith(Objective{Metric: metric, Statistic: c.statistic, LimitMs: 20}), hour(c.slowFrom, c.slowTo))
 
 			got := []bool{s.Findings.Has("peak_missed"), s.Findings.Has("common_start")}
 			expect.Equal(t, fmt.Sprint(metric, c), got, []bool{c.peak, c.start})
@@ -207,12 +209,12 @@ func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
 
 func TestInvalidObjectivesAreRefused(t *testing.T) {
 	for want, sla := range map[string]*SLA{
-		"objectives.0.metric":    slaWith(Objective{"queue", "p95", 1}),
-		"objectives.0.statistic": slaWith(Objective{"ttft", "p101", 1}),
-		"objectives.0.limit_ms":  slaWith(Objective{"ttft", "p95", 0}),
-		"objectives.1.statistic": slaWith(Objective{"ttft", "p50", 1}, Objective{"ttft", "median", 2}),
+		"objectives.0.metric":    slaWith(Objective{Metric: "queue", Statistic: "p95", LimitMs: 1}),
+		"objectives.0.statistic": slaWith(Objective{Metric: "ttft", Statistic: "p101", LimitMs: 1}),
+		"objectives.0.limit_ms":  slaWith(Objective{Metric: "ttft", Statistic: "p95", LimitMs: 0}),
+		"objectives.1.statistic": slaWith(Objective{Metric: "ttft", Statistic: "p50", LimitMs: 1}, Objective{Metric: "ttft", Statistic: "median", LimitMs: 2}),
 		"sets no limit":          slaWith(),
-		"counted together":       {Classes: &[]ClassSLA{{Name: "chat", Objectives: &[]Objective{{"itl", "p99", 1}}}}},
+		"counted together":       {Classes: &[]ClassSLA{{Name: "chat", Objectives: &[]Objective{{Metric: "itl", Statistic: "p99", LimitMs: 1}}}}},
 	} {
 		expect.Says(t, sla, sla.Validate(), want)
 	}

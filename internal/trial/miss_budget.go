@@ -149,7 +149,7 @@ func (b *missBudget) abortIfExhausted(nowMs float64, ledger *metrics.Ledger) {
 
 	// Count on a copy, because addRow counts each of these calls again when the run emits it.
 	counts, inWarmUp := b.emittedCounts, nowMs < b.windowStartMs
-	costs := b.objectives.clone()
+	costs := b.objectives.clone(b.sla)
 	ledger.Held(func(r *metrics.Row) bool {
 		if r.Status == metrics.Open && r.Admissions == 0 {
 			b.addWaiting(costs, r, nowMs)

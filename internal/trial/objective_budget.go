@@ -3,24 +3,26 @@ package trial
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/objective"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // certainCosts sums the costs of objectives that a running trial can no longer avoid. It is nil without objectives.
-type certainCosts struct{ inWarmUp, inWindow metrics.ObjectiveTally }
+type certainCosts struct{ inWarmUp, inWindow objective.Tally }
 
 func newCertainCosts(sla *metrics.SLA) *certainCosts {
 	if !sla.HasObjectives() {
 		return nil
 	}
-	return &certainCosts{inWarmUp: metrics.ObjectiveTally{SLA: sla}, inWindow: metrics.ObjectiveTally{SLA: sla}}
+	return &certainCosts{inWarmUp: objective.NewTally(sla), inWindow: objective.NewTally(sla)}
 }
 
-func (c *certainCosts) clone() *certainCosts {
+func (c *certainCosts) clone(sla *metrics.SLA) *certainCosts {
 	if c == nil {
 		return nil
 	}
-	copied := newCertainCosts(c.inWindow.SLA)
+	copied := newCertainCosts(sla)
 	copied.inWarmUp.Merge(&c.inWarmUp)
 	copied.inWindow.Merge(&c.inWindow)
 	return copied
@@ -31,9 +33,9 @@ func (b *missBudget) addEnded(costs *certainCosts, r *metrics.Row) {
 	switch {
 	case costs == nil:
 	case r.EndMs < b.windowStartMs:
-		costs.inWarmUp.Add(r)
+		slo.AddRow(&costs.inWarmUp, r)
 	case b.isSurelyMeasured(r):
-		costs.inWindow.Add(r)
+		slo.AddRow(&costs.inWindow, r)
 	}
 }
 
@@ -64,7 +66,7 @@ func (b *missBudget) exhaustedObjective(costs *certainCosts, maxCalls, unmeasure
 }
 
 // overBudget returns the tightest objective whose costs exceed the budget of the most samples that it can get, or nil.
-func overBudget(tally *metrics.ObjectiveTally, maxCalls, maxGaps float64) *metrics.ObjectiveResult {
+func overBudget(tally *objective.Tally, maxCalls, maxGaps float64) *metrics.ObjectiveResult {
 	const unbounded = 1 << 53
 	for _, r := range tally.Results().Sorted() {
 		maxSamples := maxCalls
@@ -76,7 +78,7 @@ func overBudget(tally *metrics.ObjectiveTally, maxCalls, maxGaps float64) *metri
 		}
 
 		const rounding = 1e-6
-		if cost := r.MeanCost() * float64(r.Samples); cost*(1-rounding) > r.Budget(int64(math.Ceil(maxSamples))) {
+		if cost := objective.MeanCost(r) * float64(r.Samples); cost*(1-rounding) > objective.Budget(r.Objective, int64(math.Ceil(maxSamples))) {
 			return &r
 		}
 	}

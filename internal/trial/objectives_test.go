@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/objective"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -49,7 +51,7 @@ func TestObjectivesAreScoredInWindowsAndOnLongPrompts(t *testing.T) {
 	sla := &metrics.SLA{Objectives: objectiveOf100Ms("p90", "ttft")}
 	for windowMs, wantMiss := range map[float64]bool{99: false, 100: true, 1000: false} {
 		scorer := newObjectiveScorer(sla, &study.Target{WindowMs: &windowMs})
-		wholeRun := metrics.ObjectiveTally{SLA: sla}
+		wholeRun := objective.NewTally(sla)
 		for i := range 1000 {
 			r := &metrics.Row{Status: metrics.Completed, ArrivalMs: float64(i), FirstMs: float64(i + 10)}
 			if i < 50 {
@@ -57,7 +59,7 @@ func TestObjectivesAreScoredInWindowsAndOnLongPrompts(t *testing.T) {
 				r.InputTokens = 9000
 			}
 			scorer.add(r)
-			wholeRun.Add(r)
+			slo.AddRow(&wholeRun, r)
 		}
 
 		trial := &study.Trial{Score: study.Score{Objectives: wholeRun.Results()}}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
@@ -27,7 +28,7 @@ type timedCall struct {
 	isLost                     bool
 }
 
-func (c *timedCall) addTo(tally *metrics.ObjectiveTally) {
+func (c *timedCall) addTo(tally *objective.Tally) {
 	if c.isLost {
 		tally.AddLost(c.class, 1)
 	} else {
@@ -68,7 +69,7 @@ func (s *objectiveScorer) addGaps(gapsMs, endsMs []float64, weight int64) {
 
 // score sets the results of a trial's objectives. Prompts count as long from minLongPrompt tokens.
 func (s *objectiveScorer) score(trial *study.Trial, summary *metrics.Summary, minLongPrompt int32) {
-	longPrompts := metrics.ObjectiveTally{SLA: s.sla, Percentiles: true}
+	longPrompts := objective.NewTallyWithPercentiles(s.sla)
 	numCallsByWindow := map[int]int{}
 	for i := range s.calls {
 		c := &s.calls[i]

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
@@ -138,11 +139,11 @@ func (parts *objectivesByPart) estimate() (results metrics.ObjectiveResults) {
 
 		var used missesByPart
 		for j, part := range parts {
-			if inPart := part.results.Find(*r); inPart != nil {
+			if inPart := objective.Find(part.results, *r); inPart != nil {
 				used[j] = float64(part.share * optional.Or(inPart.BudgetUsed, 0))
 			}
 		}
-		*r = optional.Or(parts[samplePart].results.Find(*r), *r)
+		*r = optional.Or(objective.Find(parts[samplePart].results, *r), *r)
 		r.BudgetUsed = new(1 - used.attainment())
 
 		// The sample's percentile stands for the log's, unless the other parts turn the verdict.

@@ -210,8 +210,8 @@ func (t sloTarget) latencyStatistic() (string, error) {
 
 	digits := strings.ReplaceAll(strings.TrimLeft(t.statistic, "p_"), "_", ".")
 	percent, err := strconv.ParseFloat(manyNines.ReplaceAllString(digits, "99.$1"), 64)
-	if err != nil || percent == 0 || percent > 100 {
-		return "", usererr.New("the percentile in %q must be above 0 and at most 100", t.text).
+	if err != nil || percent < 1 || percent > 100 {
+		return "", usererr.New("the percentile in %q must be at least 1 and at most 100", t.text).
 			Remedy("Write it like p95 or p99.9.")
 	}
 	if t.metric == speedMetric {

@@ -14,7 +14,7 @@ func TestObjectivesAndSpeedsInTheUsualSpellings(t *testing.T) {
 		"p99 ITL ≤ 50 ms (single gaps)": {"p99_itl<=50ms", "p99-tbt<50"},
 		"TPOT ≤ 40 ms":                  {"tps>=25", "tok/s > 25", "speed ≥ 25 tokens/s", "itl<=40", "tbt<=40"},
 		"mean TPOT ≤ 33.3 ms":           {"mean_tps>=30", "avg tps>30"},
-		"median TPOT ≤ 15.6 ms":         {"median_tps>=64"},
+		"median TPOT ≤ 15.625 ms":       {"median_tps>=64"},
 		"p90 TPOT ≤ 40 ms":              {"p10_tps>=25", "p90_tps>=25"},
 		"max TPOT ≤ 40 ms":              {"min_tps>=25", "max_tpot<=40"},
 		"mean TTFT ≤ 1 s; TTFT ≤ 3 s":   {"ttft<=3s, mean_ttft<=1s"},
@@ -37,6 +37,7 @@ func TestAnObjectiveWithoutAMeaningIsRefused(t *testing.T) {
 		"tps>=0":                    "above 0",
 		"p95_ttft<=0":               "above 0",
 		"p95 ttft>2s":               "Write 'p95_ttft<=2s'",
+		"p0.95_ttft<=1":             "Write it like p95",
 		"p150_ttft<=1":              "at most 100",
 		"p95_makespan<=1h":          "--attain",
 		"median_tps>=9,p50_tpot<=1": "second limit",
@@ -48,7 +49,7 @@ func TestAnObjectiveWithoutAMeaningIsRefused(t *testing.T) {
 }
 
 func FuzzAParsedObjectiveReadsBack(f *testing.F) {
-	f.Add("p95 ttft < 2s, p0.1_tps>=25, avg_itl:5")
+	f.Add("p95 ttft < 2s, p1.5_tps>=25, avg_itl:5")
 	f.Fuzz(func(t *testing.T, text string) {
 		sla, err := ParseSLO(text)
 		if err != nil || sla.Validate() != nil {

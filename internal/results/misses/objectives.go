@@ -7,13 +7,14 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // addToObjectives counts a completed row by the summary's rules: its TTFT if the first token falls inside the window,
 // and its other latencies if its end does.
-func addToObjectives(tally *metrics.ObjectiveTally, row *metrics.Row, window *metrics.Measurement) {
+func addToObjectives(tally *objective.Tally, row *metrics.Row, window *metrics.Measurement) {
 	ttftMs := math.NaN()
 	if window.Contains(row.FirstMs) {
 		ttftMs = row.TTFTMs()
@@ -28,7 +29,7 @@ func addToObjectives(tally *metrics.ObjectiveTally, row *metrics.Row, window *me
 
 // restateObjectives replaces the summary's objectives by those of the target. tally has the completed calls. A folder
 // keeps no single gaps, so their stored results or percentiles decide.
-func (r *Run) restateObjectives(tally *metrics.ObjectiveTally) {
+func (r *Run) restateObjectives(tally *objective.Tally) {
 	s := &r.Summary
 	if r.Target.OwnTargets() == nil || s.PerClass == nil {
 		tally.AddLost("", r.measurement().Lost)
@@ -41,7 +42,7 @@ func (r *Run) restateObjectives(tally *metrics.ObjectiveTally) {
 	results := tally.Results()
 	for i, result := range results {
 		if result.LimitsGaps() && result.BudgetUsed == nil {
-			results[i] = optional.Or(s.Objectives.Find(result), s.Latencies.Check(result.Objective, 0))
+			results[i] = optional.Or(objective.Find(s.Objectives, result), s.Latencies.Check(result.Objective, 0))
 		}
 	}
 	s.Objectives = results

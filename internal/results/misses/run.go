@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tier"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -113,7 +114,7 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 	}
 
 	var queues metrics.Queues
-	objectives := metrics.ObjectiveTally{SLA: target, Percentiles: true}
+	objectives := objective.NewTallyWithPercentiles(target)
 	if err := r.readCalls(&queues, &objectives); err != nil {
 		return nil, err
 	}
@@ -148,7 +149,7 @@ func (r *Run) measurement() metrics.Measurement {
 	return s.Accounting.WholeRun(-1, s.DurationMs, s.Tasks != nil && s.Tasks.Profile != nil)
 }
 
-func (r *Run) readCalls(queues *metrics.Queues, objectives *metrics.ObjectiveTally) error {
+func (r *Run) readCalls(queues *metrics.Queues, objectives *objective.Tally) error {
 	rows, err := r.Requests()
 	if errors.Is(err, os.ErrNotExist) {
 		return usererr.New("the run %s has no %s, from which its misses are explained", r.Dir, rundir.RequestsFile).

@@ -10,6 +10,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -237,7 +238,7 @@ func PlainLimitsTile(attainment float64, isEnough bool) Tile {
 // ObjectiveTiles shows each objective beside its limit, the tightest first.
 func ObjectiveTiles(results metrics.ObjectiveResults) (tiles []Tile) {
 	for _, r := range results.Sorted() {
-		t := Tile{Value: r.FormatValue(), Name: r.Label(), Remark: "SLO " + human.Bound(r.LimitMs)}
+		t := Tile{Value: objective.FormatValue(r), Name: r.Label(), Remark: "SLO " + human.Bound(r.LimitMs)}
 		if r.Missed() {
 			t.Value += " ✗"
 			t.style = Bad

@@ -124,13 +124,22 @@ func All[T any](list []T, holds func(T) bool) bool {
 
 // DescribeSLO states an SLO with the attainment that its plain limits need. calls is as in [JudgedBy].
 func DescribeSLO(sla *metrics.SLA, attain float64, calls string) string {
-	objectives, plainLimits := sla.Texts()
 	share := fmt.Sprintf("%.6g %% of the %s", 100*attain, JudgedBy(sla, calls))
 	switch {
 	case !sla.OnlyObjectives():
-		return human.Join("; ", objectives, share+" within "+plainLimits)
+		plainLimits := withoutObjectives(*sla).String() // they come last
+		return strings.TrimSuffix(sla.String(), plainLimits) + share + " within " + plainLimits
 	case attain != new(metrics.SLA).Share():
-		return objectives + "; " + share + " served in full"
+		return sla.String() + "; " + share + " served in full"
 	}
-	return objectives
+	return sla.String()
+}
+
+func withoutObjectives(sla metrics.SLA) metrics.SLA {
+	classes := slices.Clone(sla.OwnTargets())
+	for i := range classes {
+		classes[i].Objectives = nil
+	}
+	sla.Classes, sla.Objectives = &classes, nil
+	return sla
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -39,7 +40,7 @@ func Score(attainment float64, results metrics.ObjectiveResults, attain float64)
 func Worst(results, ofPart metrics.ObjectiveResults) metrics.ObjectiveResults {
 	results = slices.Clone(results)
 	for _, r := range ofPart {
-		switch known := results.Find(r); {
+		switch known := objective.Find(results, r); {
 		case r.BudgetUsed == nil:
 		case known == nil:
 			results = append(results, r)
@@ -67,7 +68,7 @@ func worseOf(a, b metrics.ObjectiveResult) metrics.ObjectiveResult {
 // Values formats results without their limits, the tightest first: "p99 ITL 44.3 ms, p99 TTFT 1.18 s".
 func Values(results ...metrics.ObjectiveResult) (text string) {
 	for _, r := range metrics.ObjectiveResults(results).Sorted() {
-		text = human.Join(", ", text, r.Label()+" "+r.FormatValue())
+		text = human.Join(", ", text, r.Label()+" "+objective.FormatValue(r))
 	}
 	return text
 }

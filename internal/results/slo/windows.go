@@ -2,6 +2,7 @@ package slo
 
 import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -10,22 +11,22 @@ import (
 type Windows struct {
 	sla            *metrics.SLA
 	lengthMs       float64
-	talliesByIndex map[int]*metrics.ObjectiveTally
+	talliesByIndex map[int]*objective.Tally
 }
 
 // NewWindows returns empty windows, the first of which starts at 0.
 func NewWindows(sla *metrics.SLA, lengthMs float64) *Windows {
-	return &Windows{sla: sla, lengthMs: lengthMs, talliesByIndex: map[int]*metrics.ObjectiveTally{}}
+	return &Windows{sla: sla, lengthMs: lengthMs, talliesByIndex: map[int]*objective.Tally{}}
 }
 
 // Index returns the number of the window that holds a time.
 func (w *Windows) Index(atMs float64) int { return int(atMs / w.lengthMs) }
 
 // At returns the tally of the window that holds a time.
-func (w *Windows) At(atMs float64) *metrics.ObjectiveTally {
+func (w *Windows) At(atMs float64) *objective.Tally {
 	index := w.Index(atMs)
 	if w.talliesByIndex[index] == nil {
-		w.talliesByIndex[index] = &metrics.ObjectiveTally{SLA: w.sla, Percentiles: true}
+		w.talliesByIndex[index] = new(objective.NewTallyWithPercentiles(w.sla))
 	}
 	return w.talliesByIndex[index]
 }
@@ -47,4 +48,13 @@ func (w *Windows) Results(index int) metrics.ObjectiveResults {
 		return nil
 	}
 	return lists.Filter(w.talliesByIndex[index].Results(), func(r metrics.ObjectiveResult) bool { return r.Samples > 0 })
+}
+
+// AddRow counts a request that has ended, as lost unless it completed.
+func AddRow(tally *objective.Tally, r *metrics.Row) {
+	if r.Status == metrics.Completed {
+		tally.AddTimes(r.Class, r.TTFTMs(), r.TPOTMs(), r.E2EMs(), r.OutputTokens)
+	} else {
+		tally.AddLost(r.Class, 1)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/advice"
@@ -243,7 +244,7 @@ func (t *Trial) StartFinding() metrics.Finding {
 // misses are concentrated on them. Otherwise it returns "".
 func (t *Trial) LongPromptSacrifice(target *Target) string {
 	if r := t.Sacrificed; r != nil {
-		return fmt.Sprintf("a %s of %s%s", r.Name(), r.FormatValue(), human.InClass(r.Class))
+		return fmt.Sprintf("a %s of %s%s", r.Name(), objective.FormatValue(*r), human.InClass(r.Class))
 	}
 	if t.LongPrompts != nil && t.Attainment != nil &&
 		sacrificesLongest(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests)) {
@@ -264,8 +265,8 @@ func (t *Trial) LongPromptRemedy() string {
 // concentrated on those prompts, or nil.
 func SacrificedObjective(onLongPrompts, onAll metrics.ObjectiveResults) *metrics.ObjectiveResult {
 	for _, r := range onLongPrompts.Sorted() {
-		all := onAll.Find(r)
-		if all != nil && sacrificesLongest(1-r.MeanCost(), 1-all.MeanCost(), r.Percent()/100, float64(20*r.Samples)) {
+		all := objective.Find(onAll, r)
+		if all != nil && sacrificesLongest(1-objective.MeanCost(r), 1-objective.MeanCost(*all), r.Percent()/100, float64(20*r.Samples)) {
 			return &r
 		}
 	}

@@ -6,15 +6,16 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // objectiveComparison is like [sloComparison] for the objectives of an SLO. A log has no single gaps to check.
-type objectiveComparison struct{ logged, simulated metrics.ObjectiveTally }
+type objectiveComparison struct{ logged, simulated objective.Tally }
 
 func newObjectiveComparison(sla *metrics.SLA) objectiveComparison {
-	empty := metrics.ObjectiveTally{SLA: sla, Percentiles: true}
+	empty := objective.NewTallyWithPercentiles(sla)
 	return objectiveComparison{logged: empty, simulated: empty}
 }
 
@@ -47,15 +48,15 @@ func (c *objectiveComparison) contradiction() (clause string, isSimulationWorse 
 	const minGap = 10
 	simulatedResults := c.simulated.Results()
 	for _, logged := range c.loggedResults().Sorted() {
-		simulated := optional.Or(simulatedResults.Find(logged), logged)
+		simulated := optional.Or(objective.Find(simulatedResults, logged), logged)
 		inLog, inSimulation := slo.Tightness(logged), slo.Tightness(simulated)
-		gap := math.Abs(logged.MeanCost() - simulated.MeanCost())
+		gap := math.Abs(objective.MeanCost(logged) - objective.MeanCost(simulated))
 
 		isFarApart := max(inLog, inSimulation) >= 2*min(inLog, inSimulation)
 		isNoChance := gap >= 0.01 && gap*float64(logged.Samples) >= minGap
 		if (logged.Missed() || simulated.Missed()) && isFarApart && isNoChance {
 			clause = fmt.Sprintf("The %s is %s by the log's own times, but %s",
-				logged.Label(), logged.FormatValue(), simulated.FormatValue())
+				logged.Label(), objective.FormatValue(logged), objective.FormatValue(simulated))
 			return clause, inSimulation > inLog
 		}
 	}
@@ -64,7 +65,7 @@ func (c *objectiveComparison) contradiction() (clause string, isSimulationWorse 
 
 // judgeObjectives checks the common objectives of an SLO by the times of the requests, or else by the stored statistics.
 func (f *Figures) judgeObjectives(sla *metrics.SLA) metrics.ObjectiveResults {
-	tally := metrics.ObjectiveTally{SLA: &metrics.SLA{Objectives: sla.Objectives}, Percentiles: true}
+	tally := objective.NewTallyWithPercentiles(&metrics.SLA{Objectives: sla.Objectives})
 	for _, t := range f.times {
 		tally.AddTimes("", t.TTFTMs, t.TPOTMs, t.E2EMs, int32(math.Ceil(f.OutputTokens)))
 	}
@@ -81,7 +82,7 @@ func (f *Figures) judgeObjectives(sla *metrics.SLA) metrics.ObjectiveResults {
 	var results metrics.ObjectiveResults
 	for _, o := range sla.ObjectivesFor("") {
 		r := stored.Check(o, int64(f.Failed))
-		if exact := fromTimes.Find(r); f.times != nil && exact != nil && exact.BudgetUsed != nil {
+		if exact := objective.Find(fromTimes, r); f.times != nil && exact != nil && exact.BudgetUsed != nil {
 			r = *exact
 		}
 		results = append(results, r)

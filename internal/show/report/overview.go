@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -50,7 +51,7 @@ func (rep *Report) overviewColumns() []overviewColumn {
 	}
 	for _, o := range worstObjectives(rep.runs) {
 		valueMs := func(group []*run) float64 {
-			return page.OrNaN(optional.Or(worstObjectives(group).Find(o), metrics.ObjectiveResult{}).ValueMs)
+			return page.OrNaN(optional.Or(objective.Find(worstObjectives(group), o), metrics.ObjectiveResult{}).ValueMs)
 		}
 		columns = append(columns, overviewColumn{o.Label() + " ≤ " + human.Bound(o.LimitMs), valueMs, human.Duration})
 	}

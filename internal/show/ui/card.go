@@ -10,6 +10,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -110,7 +111,7 @@ func (r *setupResult) renderOutcome(form *checkedForm) g.Node {
 // renderLatencies shows the objectives of a trial, and the latencies that plain limits bound.
 func renderLatencies(form *checkedForm, trial *study.Point) (nodes []g.Node) {
 	for _, r := range trial.Objectives.Sorted() {
-		value := h.B(g.If(r.Missed(), h.Class(styleBad)), g.Text(r.FormatValue()))
+		value := h.B(g.If(r.Missed(), h.Class(styleBad)), g.Text(objective.FormatValue(r)))
 		nodes = append(nodes, h.Span(h.Title("at your load"), g.Text(r.Label()+" "), value))
 	}
 	if nodes != nil && !form.hasPlainLimits() {

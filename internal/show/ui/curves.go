@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
@@ -26,7 +27,7 @@ var (
 
 func objectiveMetric(o metrics.ObjectiveResult) trialMetric {
 	valueAt := func(p study.Point) *float64 {
-		return optional.Or(p.Objectives.Find(o), metrics.ObjectiveResult{}).ValueMs
+		return optional.Or(objective.Find(p.Objectives, o), metrics.ObjectiveResult{}).ValueMs
 	}
 	return trialMetric{valueAt: valueAt, worseSign: 1}
 }

@@ -109,11 +109,11 @@ func DurationFlag(ms float64) string {
 }
 
 // Bound formats a limit in milliseconds without rounding it, in the unit that needs the fewest digits:
-// 800 ms, 1.5 s, 90 s, 1 h. Only a limit that comes from a speed, as 33.3 ms does from 30 tokens per second, is
+// 800 ms, 1.5 s, 90 s, 1 h. Only the endless decimal of a speed, such as 33.3 ms for 30 tokens per second, is
 // rounded to three digits.
 func Bound(ms float64) string {
 	number, unit := formatDecimal(ms), "ms"
-	if speed := formatDecimal(1000 / ms); ms > 1 && ms != math.Trunc(ms) && len(speed)+2 < len(number) {
+	if speed := formatDecimal(1000 / ms); len(number) > 10 && len(speed) < 7 {
 		return Duration(ms)
 	}
 

@@ -1,4 +1,4 @@
-package metrics
+package objective
 
 import (
 	"cmp"
@@ -9,36 +9,39 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// ObjectiveResult says how a run, or a part of one, did against an objective.
-type ObjectiveResult struct {
+// Result says how a run, or a part of one, did against an objective.
+type Result struct {
 	Objective
 	Class string `json:"class"` // "" unless classes have their own SLO
 	// ValueMs is the statistic. It is nil if it is unknown, or if the percentile falls among the lost requests.
 	ValueMs *float64 `json:"value_ms"`
 	Samples int64    `json:"samples"`
-	// BudgetUsed is the samples' cost ÷ [Objective.Budget], so the objective holds up to 1. It is nil if the latency
+	// BudgetUsed is the samples' cost ÷ [Budget], so the objective holds up to 1. It is nil if the latency
 	// was not measured.
 	BudgetUsed *float64 `json:"budget_used"`
 }
 
+// rounding is the error by which a mean may exceed its limit.
+const rounding = 1e-12
+
 // Missed reports whether the samples exceed their budget.
-func (r ObjectiveResult) Missed() bool { return optional.Or(r.BudgetUsed, 0) > 1+attainmentTolerance }
+func (r Result) Missed() bool { return optional.Or(r.BudgetUsed, 0) > 1+rounding }
 
 // MeanCost returns the fraction of the samples that exceed the limit of a percentile, or a mean ÷ its limit.
-func (r ObjectiveResult) MeanCost() float64 {
-	return optional.Or(r.BudgetUsed, 0) * r.Budget(r.Samples) / float64(max(1, r.Samples))
+func MeanCost(r Result) float64 {
+	return optional.Or(r.BudgetUsed, 0) * Budget(r.Objective, r.Samples) / float64(max(1, r.Samples))
 }
 
 // Label is [Objective.Name] with the class.
-func (r ObjectiveResult) Label() string {
+func (r Result) Label() string {
 	if r.Class == "" {
 		return r.Name()
 	}
-	return r.Name() + " of " + ClassName(r.Class)
+	return r.Name() + " of " + human.Printable(r.Class)
 }
 
 // FormatValue formats the statistic, or says what is known of it. A miss never looks like the limit.
-func (r ObjectiveResult) FormatValue() string {
+func FormatValue(r Result) string {
 	switch {
 	case r.BudgetUsed == nil:
 		return "not measured"
@@ -53,21 +56,21 @@ func (r ObjectiveResult) FormatValue() string {
 }
 
 // String returns a clause such as "p99 ITL is 153 ms (limit 100 ms)".
-func (r ObjectiveResult) String() string {
+func (r Result) String() string {
 	if r.ValueMs == nil && r.Missed() {
 		return fmt.Sprintf("%s is %s (%s of the %ss miss that limit)",
-			r.Label(), r.FormatValue(), human.Percent(min(1, r.MeanCost())), r.sampleNoun())
+			r.Label(), FormatValue(r), human.Percent(min(1, MeanCost(r))), SampleNoun(r.Objective))
 	}
-	return fmt.Sprintf("%s is %s (limit %s)", r.Label(), r.FormatValue(), human.Bound(r.LimitMs))
+	return fmt.Sprintf("%s is %s (limit %s)", r.Label(), FormatValue(r), human.Bound(r.LimitMs))
 }
 
-// ObjectiveResults has a result for each objective, and for each class if classes have their own SLO.
-type ObjectiveResults []ObjectiveResult
+// Results has a result for each objective, and for each class if classes have their own SLO.
+type Results []Result
 
 // tighterFirst orders by the used budget, and then by the distance to the limit. An unmeasured objective comes
 // between those that miss and those that hold.
-func tighterFirst(a, b ObjectiveResult) int {
-	const unmeasured = 1 + attainmentTolerance
+func tighterFirst(a, b Result) int {
+	const unmeasured = 1 + rounding
 	return cmp.Or(
 		cmp.Compare(optional.Or(b.BudgetUsed, unmeasured), optional.Or(a.BudgetUsed, unmeasured)),
 		cmp.Compare(optional.Or(b.ValueMs, 0)/b.LimitMs, optional.Or(a.ValueMs, 0)/a.LimitMs),
@@ -75,12 +78,12 @@ func tighterFirst(a, b ObjectiveResult) int {
 }
 
 // Sorted returns a copy with the tightest objective first.
-func (list ObjectiveResults) Sorted() ObjectiveResults {
+func (list Results) Sorted() Results {
 	return slices.SortedStableFunc(slices.Values(list), tighterFirst)
 }
 
 // Tightest returns the result that decides the verdict, or nil for an empty list.
-func (list ObjectiveResults) Tightest() *ObjectiveResult {
+func (list Results) Tightest() *Result {
 	if len(list) == 0 {
 		return nil
 	}
@@ -88,10 +91,10 @@ func (list ObjectiveResults) Tightest() *ObjectiveResult {
 }
 
 // Missed reports whether any objective exceeds its budget.
-func (list ObjectiveResults) Missed() bool { return slices.ContainsFunc(list, ObjectiveResult.Missed) }
+func (list Results) Missed() bool { return slices.ContainsFunc(list, Result.Missed) }
 
 // Find returns the result for the same objective and class as other, or nil.
-func (list ObjectiveResults) Find(other ObjectiveResult) *ObjectiveResult {
+func Find(list Results, other Result) *Result {
 	for i, r := range list {
 		if r.Objective == other.Objective && r.Class == other.Class {
 			return &list[i]
@@ -101,7 +104,7 @@ func (list ObjectiveResults) Find(other ObjectiveResult) *ObjectiveResult {
 }
 
 // String joins the clauses of the results, the tightest first.
-func (list ObjectiveResults) String() (text string) {
+func (list Results) String() (text string) {
 	for _, r := range list.Sorted() {
 		text = human.Join(", ", text, r.String())
 	}
