@@ -54,6 +54,7 @@ Without a flag, print the main tables.
 Each argument is the folder of a run or of repetitions, a log with measured times or a
 benchmark's result, and is compared with the first.
 BASE... -- NEW... makes two sides instead. Runs at several loads also get a plot of throughput against speed per user.
+A recording, or a coding agent's logs, gets a picture of its tasks.
 The folder of a sweep or a recommendation gets its answer, and plots of cost and load.`,
 		Example: `  reprise simulate examples/hardware.yaml --out run
   reprise report run --html report.html

@@ -168,7 +168,7 @@ func (s *taskSection) table(from, to int) page.Table {
 func (s *taskSection) note(numDrawn int) string {
 	sentences := []string{"Each session is a lane. Point at a bar for its times and tokens."}
 	if numDrawn < len(s.ids) {
-		sentences = append(sentences, fmt.Sprintf("%d of %s are drawn: the slowest, and a median one.",
+		sentences = append(sentences, fmt.Sprintf("%d of %s are drawn: a median one, and the slowest ones.",
 			numDrawn, human.Counted(len(s.ids), "task")))
 	}
 

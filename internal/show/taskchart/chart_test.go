@@ -76,6 +76,10 @@ func TestLinesJoinTheLanesOfSubAgents(t *testing.T) {
 	expect.Equal(t, "markup", strings.Contains(html, "<b>"), false)
 }
 
+func TestALaneIsNamedWithoutItsTaskAndRound(t *testing.T) {
+	expect.Equal(t, "label", (&Task{ID: "job~round2"}).sessionLabel("job/helper~round2"), "helper")
+}
+
 func TestAColumnDividesItsPrompt(t *testing.T) {
 	first := token.Stream(1, 700)
 	source := &trace.Task{Nodes: []trace.Node{

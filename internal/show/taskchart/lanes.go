@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/timeline"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -58,8 +59,11 @@ func (t *Task) drawLanes(axis *timeAxis) *canvas {
 // overlapToleranceMs keeps steps in one row if they overlap only by the rounding of their times.
 const overlapToleranceMs = 0.01
 
+// sessionLabel leaves out what a session's name repeats of its task's.
 func (t *Task) sessionLabel(session string) string {
-	return cmp.Or(strings.TrimPrefix(session, t.ID+"/"), t.ID)
+	originalID := tasks.TrimCopySuffix(tasks.TrimRoundSuffix(t.ID))
+	session = strings.TrimSuffix(session, strings.TrimPrefix(t.ID, originalID))
+	return cmp.Or(strings.TrimPrefix(session, originalID+"/"), originalID)
 }
 
 const numPauseLabelRows = 2
