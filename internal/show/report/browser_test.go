@@ -117,7 +117,7 @@ func checkControls(t *testing.T, seen gjson.Result, rep *Report) {
 	if step := seen.Get("step").Str; rep.runs[0].tasks != nil && !strings.Contains(step, "starts at 0 s, takes") {
 		t.Errorf("the first bar of a task shows %q", step)
 	}
-	if rep.frontierPlots() == nil {
+	if !rep.hasSeveralRuns() || rep.runs[0].tasks != nil {
 		return
 	}
 	if first := rep.runs[0]; !strings.Contains(seen.Get("mark").Str, first.Name+": "+human.Number(rep.tokenPoint(first)[1])) {

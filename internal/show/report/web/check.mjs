@@ -75,7 +75,7 @@ async function useControls(page, seen) {
     seen.slowest = await tip(page.locator('#plot-ttft .plot'), { x: 60 + width + 4, y: 100 })
   }
   for (const mark of await page.locator('#plot-frontier .mark circle').first().all()) seen.mark = await tip(mark)
-  for (const bar of await page.locator('#tasks rect[fill*=in_model]').first().all()) seen.step = await tip(bar)
+  for (const bar of await page.locator('#tasks .chart rect[fill*=in_model]').first().all()) seen.step = await tip(bar)
   for (let index = 1; index < await page.locator('#frontier option').count(); index++) {
     await page.selectOption('#frontier select', { index })
     seen.panels = { ...await page.evaluate(panels), ...seen.panels }
