@@ -1,6 +1,7 @@
 package live
 
 import (
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -21,14 +22,21 @@ type bufferCheck struct {
 	burstTokens             float64 // the sum over the buffered answers
 }
 
-// add takes a complete answer that has chunks.
-func (c *bufferCheck) add(answer *wire.Answer) {
+// add takes a complete streamed answer. stallMs is the longest time in which the client could not read it.
+func (c *bufferCheck) add(answer *wire.Answer, stallMs float64) {
+	if len(answer.Chunks) == 0 {
+		return
+	}
+
 	c.numAnswers++
 	tokens, lengthMs := firstBurst(answer)
 	isLarge := tokens > maxBurstTokens && tokens > maxBurstFraction*float64(answer.Tokens())
 
 	// A buffer takes long to fill, and no time to empty. A server that simply needs under 1 ms a token does neither.
-	waitMs := answer.Chunks[0].AtMs - answer.SendMs
+	waitMs := answer.Chunks[0].AtMs - answer.SendMs - stallMs
+	if times := answer.Times; times != nil {
+		waitMs -= optional.Or(times.QueueMs, 0) + optional.Or(times.PrefillMs, 0)
+	}
 	wasHeldBack := waitMs > tokens*burstGapMs && lengthMs < waitMs/4
 
 	if isLarge && wasHeldBack {

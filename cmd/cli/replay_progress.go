@@ -69,6 +69,8 @@ func (p *liveProgress) update(now live.Progress) {
 	if totalMs := status.ElapsedMs + status.leftInRunMs; totalMs > 0 {
 		p.bar.SetTotal(int64(totalMs), false)
 		p.bar.SetCurrent(int64(status.ElapsedMs))
+	} else {
+		p.bar.SetCurrent(0)
 	}
 }
 

@@ -91,6 +91,7 @@ func scalarMismatch(n ast.Node, t reflect.Type, path string) *usererr.Error {
 		if isQuoted && (text == "true" || text == "false") {
 			return message.Remedy("Remove the quotes.")
 		}
+	case t == startType:
 	case t.Kind() == reflect.String:
 		return message.Remedy("Put it in quotes, if it is meant as text.")
 	case isQuoted && notNumber == nil:

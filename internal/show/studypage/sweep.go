@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // SweepScreen returns what the command prints. inFull adds the trials of a search, and every column.
@@ -124,7 +125,27 @@ func loadOfSweep(s *study.Sweep) string {
 	case s.Assumed != nil:
 		return s.Assumed.String()
 	}
-	return ""
+	return describeLogParts(s.Rows.Rows)
+}
+
+// describeLogParts names the part of a log that the trials sent, or returns "" if all sent the whole log.
+func describeLogParts(rows []study.Row) string {
+	var parts []metrics.LogPart
+	for _, row := range rows {
+		if row.Trial != nil && row.Load != nil && row.Load.Part != nil {
+			parts = lists.AppendMissing(parts, *row.Load.Part)
+		}
+	}
+
+	switch {
+	case len(parts) == 0:
+		return ""
+	case len(parts) == 1:
+		return parts[0].String()
+	case page.All(parts, func(part metrics.LogPart) bool { return part.AtPeak }):
+		return "the log's busiest part that fits the duration"
+	}
+	return "only a part of the log"
 }
 
 func targetOfSweep(s *study.Sweep) string {
