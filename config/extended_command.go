@@ -78,10 +78,14 @@ func (b *Base) FleetToLaunch() *fleetcmd.Fleet { return cmp.Or(b.Fleet(), b.conf
 
 // args returns the flag as its engine takes it.
 func (f engineFlag) args() []string {
-	if f.Kind == tunable.Switch && f.value == "true" {
-		return []string{"--" + f.Name}
+	flag := "--" + f.Name
+	switch {
+	case f.Kind != tunable.Switch:
+		return []string{flag, f.value}
+	case f.value == "true":
+		return []string{flag}
 	}
-	return []string{"--" + f.Name + "=" + f.value}
+	return []string{flag + "=" + f.value}
 }
 
 // translateFleet reads the commands of a fleet for the engine and the model of c, which it does not modify.

@@ -62,6 +62,10 @@ func onlyGroups(cmd *cobra.Command) bool {
 func exampleLines(cmd *cobra.Command, maxLines int) (lines []string) {
 	const maxExamples = 3
 	examples := slices.Collect(strings.Lines(cmd.Example))
+	if examples == nil {
+		examples = commonUses[commandName(cmd)].example
+	}
+
 	for i, example := range examples[:min(len(examples), maxExamples)] {
 		next := wrapCommand(example)
 		if i == 0 {

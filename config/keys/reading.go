@@ -351,7 +351,7 @@ func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
 	}
 
 	// A key of the same section is the best guess.
-	flagKey := r.keyOfFlag(key)
+	flagKey := r.keyOfFlag(path, key)
 	if flagKey != "" && (path == "" || isBelow(flagKey, path)) {
 		return flagKey
 	}
@@ -390,11 +390,14 @@ func (r *Reading) suggestKey(section reflect.Value, path, key string) string {
 	return firstKeyNamed(allKeys, func(name string) bool { return strings.Contains(name, key) })
 }
 
-// keyOfFlag returns the key of the command's flag that has a name or is its synonym, or "".
-func (r *Reading) keyOfFlag(name string) string {
+// keyOfFlag returns the key of the command's flag that has a name or is its synonym, or "". The flags of the
+// pools do not count in a section of a bucket, which has its own pools.
+func (r *Reading) keyOfFlag(section, name string) string {
+	bucket, _, _ := tunable.Split(section + ".")
 	for _, flagName := range append([]string{name}, synonyms.Flags.Of(name)...) {
 		for _, key := range slices.Sorted(maps.Keys(r.Flags)) {
-			if r.Flags[key] == tunable.FlagNamedAfter(flagName) {
+			_, role, _ := tunable.Split(key)
+			if r.Flags[key] == tunable.FlagNamedAfter(flagName) && (bucket == "" || role == "") {
 				return key
 			}
 		}

@@ -86,7 +86,7 @@ class _Flag:
 
     def __init__(self, name: str, declared: type) -> None:
         self.name = name
-        self.spelling = "--" + name.replace("_", "-")
+        self.spelling = "--" + name.removesuffix("_").replace("_", "-")
         self.kind, self.form = get_args(declared.__annotations__.get(name)) or (None, "VALUE")
 
     def refuse(self, value: object) -> TypeError:
