@@ -134,6 +134,7 @@ var untried = []exception{
 
 // unlikeKeys lists the flags that rightly do more than their keys.
 var unlikeKeys = []exception{
+	{"fit passes", "--*", "A fit of forward passes reads no configuration, so it takes no --set."},
 	{"*", "--column", "Its value names a key below trace.column."},
 	{"*", "--duration, --from, --grace, --drain, --ramp, --idle-cap, --global-idle-cap, --max-time, --window-after, --measure", "Its value has a unit."},
 	{"*", "--trace", "It adds a file to those of the command line."},
@@ -143,6 +144,7 @@ var unlikeKeys = []exception{
 var silences = []exception{
 	{"sweep, fit log", "--class-column", "No target names a class."},
 	{"sweep, recommend, fleet, fit log", "cluster.cache.l1_gib", "The base is too small to evict a block."},
+	{"fleet", "--gpu-memory-utilization", "The base does not fill the KV cache, and its answer does not give the size."},
 	{"sweep", "--verbose", "The base prints JSON, which has every trial and figure."},
 	{"fit log", "--requests", "The file itself shows that it is a log of requests."},
 	{"recommend", "--seed, seed", "One instance leaves a router no choice."},
