@@ -6,7 +6,7 @@ const (
 	smallSystem = " --gpu h100-sxm --model llama-3.1-8b "
 	smallFleet  = smallSystem + "--instances 2 --router random --slo ttft<=150ms "
 	smallSearch = "--vary tp=1 --max-gpus 2 --json"
-	answerFlags = "--attain, --window, --also, --model-error, --borders, --fail-on, --max-trials, --thorough, --frontier"
+	answerFlags = "--attain, --window, --also, --model-error, --margin, --borders, --fail-on, --max-trials, --thorough, --frontier"
 	idFlags     = "--block-size, --ids, --ids-cover, --prompts, --format"
 )
 
@@ -87,7 +87,7 @@ var flagValues = map[string]string{
 	"--sharing": "none", "--match": "job=chat", "--period": "1h", "--time-unit": "ms", "--tokenizer": "examples/tokenizer",
 
 	"--slo": "ttft<=90ms", "--attain": "50%", "--window": "2s", "--fail-on": "p99_ttft>1ms", "--vary": "engine.max_num_seqs=1,2", "--space": "space.yaml",
-	"--also": "fp8", "--borders": "3000", "--frontier": "", "--max-gpus": "1", "--max-trials": "0", "--model-error": "90%", "--shard": "0/2",
+	"--also": "fp8", "--borders": "3000", "--frontier": "", "--max-gpus": "1", "--max-trials": "0", "--model-error": "90%", "--margin": "15%", "--shard": "0/2",
 	"--bucket": "long", "--pool": "decode", "--pass-log": "b/passes.jsonl", "--requests": "",
 
 	"--all": "", "--by": "prompt-length=3000", "--fail-on-regression": "p90_ttft=1%", "--failures": "ignore", "--primary": "p99_tpot", "--show": "20%",
@@ -145,7 +145,7 @@ var silences = []exception{
 	{"sweep, fit log", "--class-column", "No target names a class."},
 	{"sweep, recommend, fleet, fit log", "cluster.cache.l1_gib", "The base is too small to evict a block."},
 	{"fleet", "--gpu-memory-utilization", "The base does not fill the KV cache, and its answer does not give the size."},
-	{"sweep", "--verbose", "The base prints JSON, which has every trial and figure."},
+	{"sweep, recommend", "--verbose", "The base prints JSON, which has every trial and figure."},
 	{"fit log", "--requests", "The file itself shows that it is a log of requests."},
 	{"recommend", "--seed, seed", "One instance leaves a router no choice."},
 	{"explain request", "--trace", "Its help says that it is for the changes of a whole run."},

@@ -25,7 +25,7 @@ var mainFlags = map[string][]helpSection{
 	"recommend": {
 		{"Fleets to try", "model gpu price max-gpus weights max-model-len also deployment"},
 		{"Load", "input output rate scale"},
-		{"Results", "slo attain frontier out"},
+		{"Results", "slo attain margin frontier out"},
 	},
 	"fleet": {
 		{"Fleet", "model gpu tp instances"},

@@ -14,9 +14,8 @@ func TestALaterAnswerSaysHowItDiffers(t *testing.T) {
 		{GPUs: 5}: " (cheaper than the answer above)",
 		{GPUs: 4}: " (preferred to the answer above, at the same cost)",
 		{GPUs: 3}: " (replaces the answer above)",
-
-		{System: "a fleet", GPUs: 4}: " (the fleet above, with other settings)",
 	} {
 		expect.Same(t, before, answerLine(best, before), "answer: a fleet"+want)
 	}
+	expect.Equal(t, "the same line", answerLine(best, new(*best)), "")
 }

@@ -77,9 +77,13 @@ func (f *recommendFlags) withRequestedGPUs(err error) error {
 
 // sizeModel answers a question that has a model, but no traffic, load or SLO.
 func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) error {
-	for _, name := range []string{
+	fleetFlags := []string{
 		"out", "deployment-out", "fail-on", "attain", "window", "vary", "space", "also", "borders", "policy",
-	} {
+	}
+	if f.question.Margin > 0 {
+		fleetFlags = append(fleetFlags, "margin")
+	}
+	for _, name := range fleetFlags {
 		if cmd.Flags().Changed(name) {
 			return usererr.Needs("--"+name, "traffic and an SLO").
 				Because("a model alone is not enough to size a fleet").
@@ -104,7 +108,7 @@ func (f *recommendFlags) sizeModel(ctx context.Context, cmd *cobra.Command) erro
 		f.unusedKeyFindings,
 		modelConfigUsage.unusedKeyFindings(base.Without(tunable.Price)),
 	)...)
-	remarkOnUnusedFlags(cmd, modelConfigUsage.reason, "price", "max-trials", "thorough", "model-error", "overwrite")
+	remarkOnUnusedFlags(cmd, modelConfigUsage.reason, "price", "max-trials", "thorough", "model-error", "overwrite", "verbose")
 
 	if out := cmd.OutOrStdout(); f.json {
 		err = printJSON(out, result)

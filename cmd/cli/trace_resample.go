@@ -13,7 +13,8 @@ func newTraceResample() *cobra.Command {
 		Short: "Resample a trace in blocks of time",
 		Long: `Sample blocks of time with replacement until the new trace is as long as the original. A conversation moves whole
 with the block in which it starts, and is copied if it is sampled twice, as in trace scale. Bursts of new conversations
-and a pronounced load curve are kept. Bursts of later turns are spread out, so size a fleet on the original trace.
+and a pronounced load curve are kept. If the timestamps fall on a coarse grid, as Mooncake's do, moved conversations
+leave that grid and are easier to serve, so size a fleet on the original trace.
 Run several seeds to see how much a result depends on the particular recording.`,
 		Example: `  reprise trace resample examples/mooncake.jsonl.gz --seed 7 --out another.jsonl`,
 		Args:    requireFiles,

@@ -47,6 +47,8 @@ func newTraceScale() *cobra.Command {
 whole with a fresh identity (NAME~2, NAME~3) and moved a little in time, so that peaks
 stay peaks. A copy keeps the prefix that it shares with other conversations. Requests
 without a session form a conversation if their prompts continue each other.
+If the timestamps fall on a coarse grid, as Mooncake's do, the copies leave that grid
+and are easier to serve.
 --scale N of simulate and replay runs the same copies without a file.
 --by rate keeps the tasks and divides the gaps between them instead.
 --by prefix makes each prompt and its shared prefix N times as long.`,

@@ -24,6 +24,15 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 		Output: outputRange(summary, result.passError),
 	}
 
+	// The tails that the SLO limits matter more than the means.
+	tails := study.TailRanges(summary.Objectives, summary.Deployments)
+	var tailLines []string
+	if tails != "" {
+		tailLines = []string{tails + ", by published runs"}
+		result.Info.Expected = append(result.Info.Expected, tailLines...)
+		result.Info.ExpectedInBrief = tails
+	}
+
 	if summary.Expected.Output != nil && isClosedLoop(summary.Load) {
 		line := describeOutput(summary.Expected.Output, summary.Scaling.PerMillionOutputTokens)
 		result.Info.Expected = append(result.Info.Expected, "throughput: expect "+line+", by the range of TPOT")
@@ -45,8 +54,8 @@ func (s *Simulation) addExpectedRanges(ctx context.Context, result *Result) {
 	}
 	if line := s.nearCapacityLine(ctx, summary, result.passError); line != "" {
 		summary.Expected = &metrics.Expected{NearCapacity: true}
-		result.Info.Expected = []string{line}
-		result.Info.ExpectedInBrief = flipTexts[summary.Strain()].brief
+		result.Info.Expected = append([]string{line}, tailLines...)
+		result.Info.ExpectedInBrief = human.Join("; they ", flipTexts[summary.Strain()].brief, tails)
 	}
 }
 
@@ -62,7 +71,7 @@ func scaledInterval(predicted, low, high float64) *metrics.Interval {
 // describeOutput formats the range of a throughput and, unless perMillion is nil,
 // the range of the cost of a million tokens.
 func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
-	text := formatRangeEnd(rate.Low) + " to " + formatRangeEnd(rate.High) + " output tok/s"
+	text := calibration.FormatEnds(rate.Low, rate.High) + " output tok/s"
 	minFactor, maxFactor := rate.Predicted/rate.High, rate.Predicted/rate.Low
 	switch c := perMillion; {
 	case c == nil:
@@ -70,8 +79,7 @@ func describeOutput(rate *metrics.Interval, perMillion *metrics.Cost) string {
 	case c.USD != nil:
 		return text + ", at $" + human.Number(*c.USD*minFactor) + " to $" + human.Number(*c.USD*maxFactor) + " per million"
 	default:
-		return text + ", at " + formatRangeEnd(c.GPUHours*minFactor) + " to " +
-			formatRangeEnd(c.GPUHours*maxFactor) + " GPU-hours per million"
+		return text + ", at " + calibration.FormatEnds(c.GPUHours*minFactor, c.GPUHours*maxFactor) + " GPU-hours per million"
 	}
 }
 

@@ -159,7 +159,7 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 func TestARangeIsWordedInTheUnitOfItsUpperEnd(t *testing.T) {
 	r := calibration.Range{Low: 0.5, High: 2}
 	for ms, want := range map[float64]string{0: "0.50 to 2.00 times the prediction", 40: "20 to 80 ms", 500: "0.25 to 1.0 s", 6000: "3.0 to 12 s"} {
-		expect.Same(t, ms, formatTimeRange(r, ms), want)
+		expect.Same(t, ms, r.FormatTimes(ms), want)
 	}
 	expect.Near(t, "milliseconds", milliseconds(1500*time.Microsecond), 1.5)
 }

@@ -1,12 +1,10 @@
 package run
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
-	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/simulate"
@@ -43,22 +41,6 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 
 // Findings returns the findings that are known before the run.
 func (s *service) Findings() metrics.Findings { return s.findings }
-
-// formatTimeRange formats the range around a predicted time, or just the range's factors if ms is not positive.
-func formatTimeRange(r calibration.Range, ms float64) string {
-	if !(ms > 0) {
-		return fmt.Sprintf("%.2f to %.2f times the prediction", r.Low, r.High)
-	}
-	unit := "ms"
-	if r.High*ms >= 1000 {
-		ms /= 1000
-		unit = "s"
-	}
-	return formatRangeEnd(r.Low*ms) + " to " + formatRangeEnd(r.High*ms) + " " + unit
-}
-
-// formatRangeEnd formats an end of a range, with one decimal less than a metric gets.
-func formatRangeEnd(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
 
 // buildResult summarizes a run that has released numTasks tasks of t, which is nil for a server.
 func (s *service) buildResult(
@@ -129,8 +111,8 @@ func (s *service) buildResult(
 		ttftError = widestRange(calibrated, calibration.TTFT)
 		ttftMs, tpotMs := summary.Latencies.TTFT.Mean, summary.Latencies.TPOT.Mean
 		info.Expected = []string{passError.Expect(tpotMs), ttftError.Expect(ttftMs)}
-		info.ExpectedInBrief = "may have a mean TTFT of " + formatTimeRange(ttftError, ttftMs) +
-			", and TPOT of " + formatTimeRange(passError, tpotMs)
+		info.ExpectedInBrief = "may have a mean TTFT of " + ttftError.FormatTimes(ttftMs) +
+			", and TPOT of " + passError.FormatTimes(tpotMs)
 	}
 
 	wall.Started = s.options.Started

@@ -95,7 +95,7 @@ func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
 	plan := SingleBucketPlan(named(t, llama))
 	r := simulated(t, plan, logOf(evenCalls(2, 1000)...), Options{})
 	ttft, _ := RangeOf(plan, calibration.TTFT, 1024, false)
-	expect.Says(t, "in brief", r.Info.ExpectedInBrief, "TTFT of "+formatTimeRange(ttft, r.Summary.Latencies.TTFT.Mean)+",")
+	expect.Says(t, "in brief", r.Info.ExpectedInBrief, "TTFT of "+ttft.FormatTimes(r.Summary.Latencies.TTFT.Mean)+",")
 	expect.Says(t, "source", r.Info.LatencySource, "; 100 % of the forward-pass time")
 	expect.Says(t, "findings", textOf(r.Summary.Findings, "outside_measurements", "without_table", "instant_startup"), "")
 }

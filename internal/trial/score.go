@@ -49,6 +49,7 @@ type scoredCall struct {
 	arrivalMs, endMs float64
 	promptTokens     int32
 	misses           missSet
+	isSlow           bool // it has missed, or exceeds the limit of an objective
 }
 
 // Scorer turns the requests and the summary of a run into a trial.
@@ -69,10 +70,15 @@ func NewScorer(sla *metrics.SLA, target *study.Target) *Scorer {
 
 // Add counts a request that has ended.
 func (s *Scorer) Add(r *metrics.Row) {
-	s.calls = append(s.calls, scoredCall{r.ArrivalMs, r.EndMs, r.InputTokens, missesOf(s.sla, r)})
+	call := scoredCall{arrivalMs: r.ArrivalMs, endMs: r.EndMs, promptTokens: r.InputTokens, misses: missesOf(s.sla, r)}
+	call.isSlow = call.misses != 0
 	if s.objectives != nil {
 		s.objectives.add(r)
+		limits := s.sla.Limits(r.Class)
+		call.isSlow = call.isSlow || !limits.Good(r)
 	}
+	s.calls = append(s.calls, call)
+
 	if s.loggedSample != nil {
 		s.loggedSample.Add(r)
 	}
@@ -130,6 +136,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 		}
 	}
 
+	trial.MostlyAtStart = missesMostlyAtStart(calls)
 	trial.MostlyTPOT = trial.Misses.TPOT > trial.Misses.TTFT
 	trial.SpanMs, trial.Attainment = max(0, lastMs-firstMs), study.FiniteOrNil(summary.Attainment())
 	if trial.Attainment == nil || len(calls) == 0 {
@@ -178,6 +185,21 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 		s.objectives.score(trial, summary, minLongPrompt)
 	}
 	return trial, nil
+}
+
+// missesMostlyAtStart computes [study.Trial].MostlyAtStart from calls in the order of their arrival.
+func missesMostlyAtStart(calls []scoredCall) bool {
+	var numEarly, numLater int
+	for i, c := range calls {
+		switch {
+		case !c.isSlow:
+		case i < len(calls)/4:
+			numEarly++
+		default:
+			numLater++
+		}
+	}
+	return numEarly > numLater
 }
 
 const quarterHourMs = 900e3

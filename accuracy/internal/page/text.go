@@ -40,6 +40,7 @@ func templateParts(rows []results.Row, outcomes []accuracy.Outcome) (map[string]
 	plain := slices.DeleteFunc(slices.Clone(heldOut), func(r results.Row) bool { return r.Feature != "" })
 	parts := map[string]string{
 		"HeldOut":  summaryTable(plain),
+		"Slower":   slowerTable(plain),
 		"Ordered":  rankingAccuracy(outcomes, heldOut),
 		"Features": featureTable(rows),
 		"Gains":    gainTable(rows),

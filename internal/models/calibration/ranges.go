@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Metrics of a serving run.
@@ -165,6 +166,25 @@ func (r Range) Expect(ms float64) string {
 		digits = 1
 	}
 	return fmt.Sprintf("%s: expect %.*f to %.*f ms %s", name, digits, r.Low*ms, digits, r.High*ms, basis)
+}
+
+// FormatTimes formats the range around a predicted time, or just its factors if ms is not positive.
+func (r Range) FormatTimes(ms float64) string {
+	if !(ms > 0) {
+		return fmt.Sprintf("%.2f to %.2f times the prediction", r.Low, r.High)
+	}
+	unit := "ms"
+	if r.High*ms >= 1000 {
+		ms /= 1000
+		unit = "s"
+	}
+	return FormatEnds(r.Low*ms, r.High*ms) + " " + unit
+}
+
+// FormatEnds formats the ends of a range, with one decimal less than a metric gets.
+func FormatEnds(low, high float64) string {
+	format := func(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
+	return format(low) + " to " + format(high)
 }
 
 // Errors summarises the prediction errors of a metric (Figure) for an engine, a GPU generation and a kind of model, on

@@ -83,7 +83,7 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 		}
 		a, screen := newAnswer(s.space, s.ModelError), &strings.Builder{}
 		a.Best = search.FleetOf(s.space.Scope(), winner)
-		if err := page.WriteText(screen, studypage.RecommendationTables(&a.Recommendation, ""), false); err != nil {
+		if err := page.WriteText(screen, studypage.AnswerScreen{}.Tables(&a.Recommendation), false); err != nil {
 			t.Fatal(err)
 		}
 		isLeftOpen := func(setting string) bool {

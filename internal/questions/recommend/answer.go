@@ -85,20 +85,35 @@ func coverageOf(sp *space.Space) *study.Coverage {
 func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int, maxLoad *float64) (*Answer, error) {
 	sp := sel.Space()
 	answer := newAnswer(sp, s.ModelError)
+	answer.Margin = s.Margin
 
 	// Confirmed fleets are announced while the search goes on.
 	s.lastAnnounced = nil
 	sel.OnConfirmed = func(o *search.Outcome, longer *study.Confirmation) {
-		if s.lastAnnounced == nil || o.Cost() < s.lastAnnounced.Cost() {
+		if s.lastAnnounced != nil && o.Cost() >= s.lastAnnounced.Cost() {
+			return
+		}
+		if o, err := sel.RunAsPredicted(ctx, o); err == nil && o.Passed { // an error recurs below
 			early := study.Recommendation{Confirmation: longer}
 			setBestFleet(&early, sp, o)
 			s.announce(o, early.Best)
 		}
 	}
 
-	best, err := sel.Run(ctx, gpus, &answer.Recommendation)
+	sized, err := sel.Run(ctx, gpus, &answer.Recommendation)
 	if err != nil {
 		return nil, err
+	}
+
+	best := sized
+	if sized != nil && !answer.Refuted() {
+		best, err = sel.RunAsPredicted(ctx, sized)
+		if err != nil {
+			return nil, err
+		}
+		if sized.Passed && !best.Passed {
+			return nil, errNeedsSlowServers
+		}
 	}
 
 	if best != nil {
@@ -114,13 +129,13 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 	answer.Maximized = s.Maximize
 
 	// Without a best fleet, the assumptions are tested on the closest one. The tests run concurrently with addDetails.
-	fleet := cmp.Or(best, sel.Closest())
+	fleet := cmp.Or(sized, sel.Closest())
 	lackedTheLoad := best != nil && answer.Best == nil && !answer.Refuted()
 	testsAssumptions := fleet != nil && !lackedTheLoad
 	var cases []*sweep.SensitivityCase
 	err = s.trialBuilder.Runner.Each(ctx, 2, func(ctx context.Context, i int) (err error) {
 		if i == 0 {
-			return s.addDetails(ctx, sel, best, answer)
+			return s.addDetails(ctx, sel, sized, best, answer)
 		}
 		if testsAssumptions {
 			cases, err = s.testAssumptions(ctx, sel, fleet, answer)
@@ -165,8 +180,11 @@ func (s *Study) announce(o *search.Outcome, fleet *study.Fleet) {
 type answerStep func(context.Context) (metrics.Findings, error)
 
 // addDetails adds what is shown beside the best fleet. best may be nil, or a fleet that the answer has dropped as void.
-// A void fleet gets no comparisons, no headroom and no files.
-func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *search.Outcome, answer *Answer) error {
+// A void fleet gets no comparisons, no headroom and no files. sized is the same fleet as the selection ran it, with
+// any margin.
+func (s *Study) addDetails(
+	ctx context.Context, sel *search.Selection, sized, best *search.Outcome, answer *Answer,
+) error {
 	scope := sel.Space().Scope()
 	isVoid, heldValues := best != nil && answer.Best == nil, sel.HeldValues(best)
 	if !isVoid {
@@ -181,18 +199,18 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 	}}
 	if leversMayHelp := !isVoid || answer.Refuted(); leversMayHelp && !answer.Search.Brief {
 		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {
-			answer.CheaperIf, err = sel.Savings(ctx, best, heldValues)
+			answer.CheaperIf, err = sel.Savings(ctx, sized, heldValues)
 			return nil, err
 		})
 	}
 
 	if answer.Best != nil {
-		answer.Alternatives = sel.Alternatives(best)
+		answer.Alternatives = sel.Alternatives(sized)
 		if !best.IsMeasured() {
 			answer.BestMeasured = search.FleetOf(scope, sel.CheapestMeasured())
 		}
 		answer.Findings.Join(mixedEngineFindings(answer)...)
-		steps = append(steps, s.robustnessSteps(sel, best, answer)...)
+		steps = append(steps, s.robustnessSteps(sel, sized, best, answer)...)
 	}
 
 	runStep := func(ctx context.Context, step answerStep) (metrics.Findings, error) { return step(ctx) }
@@ -203,7 +221,7 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 
 	// This run depends on the headroom, so it cannot be one of the concurrent steps.
 	if answer.Best != nil && s.skipsOffScreenRuns(answer) && oneFewerMayShow(best, answer) {
-		more, err := runOneFewer(sweep.WithPurpose(ctx, study.Checking), sel, best, answer)
+		more, err := runOneFewer(sweep.WithPurpose(ctx, study.Checking), sel, sized, answer)
 		if err != nil {
 			return err
 		}
@@ -225,20 +243,24 @@ func (s *Study) addDetails(ctx context.Context, sel *search.Selection, best *sea
 }
 
 // robustnessSteps returns the steps that find out how much the best fleet depends on the load,
-// the memory and the latency model.
-func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, answer *Answer) (steps []answerStep) {
-	if s.Maximize == "" { // the highest load leaves no margin
+// the memory and the latency model. The steps on the fleet's size keep its margin.
+func (s *Study) robustnessSteps(
+	sel *search.Selection, sized, best *search.Outcome, answer *Answer,
+) (steps []answerStep) {
+	predicted := sel.AsPredicted()
+	if s.Maximize == "" { // the highest load leaves no headroom
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) {
-			return findHeadroom(sweep.WithPurpose(ctx, study.OfHeadroom), sel, best, answer)
+			return findHeadroom(sweep.WithPurpose(ctx, study.OfHeadroom), predicted, best, answer)
 		})
 	}
 
 	steps = append(steps,
 		func(ctx context.Context) (_ metrics.Findings, err error) {
-			answer.holdsAtUsualUtilization, err = holdsAtUsualUtilization(ctx, sel, best)
+			answer.holdsAtUsualUtilization, err = holdsAtUsualUtilization(ctx, sel, sized)
 			return nil, err
 		},
-		func(ctx context.Context) (metrics.Findings, error) { return s.sizeVariants(ctx, sel, best, answer) },
+		func(ctx context.Context) (metrics.Findings, error) { return s.sizeVariants(ctx, sel, sized, answer) },
+		func(ctx context.Context) (metrics.Findings, error) { return checkSequenceCap(ctx, sel, sized) },
 		func(ctx context.Context) (metrics.Findings, error) {
 			return nil, checkErrorRanges(ctx, s.trialBuilder, best, answer)
 		},
@@ -249,7 +271,7 @@ func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, ans
 			return checkLaterTraffic(ctx, s.trialBuilder, best)
 		},
 		func(ctx context.Context) (metrics.Findings, error) {
-			return checkClosedLoop(ctx, sel.Uses().Hints, best)
+			return checkClosedLoop(ctx, predicted.Uses().Hints, best)
 		},
 		func(ctx context.Context) (metrics.Findings, error) { return checkCommonStart(ctx, sel.Given(), best) },
 	)
@@ -258,7 +280,7 @@ func (s *Study) robustnessSteps(sel *search.Selection, best *search.Outcome, ans
 		return steps
 	}
 	return append(steps, func(ctx context.Context) (metrics.Findings, error) {
-		return runOneFewer(ctx, sel, best, answer)
+		return runOneFewer(ctx, sel, sized, answer)
 	})
 }
 

@@ -56,11 +56,18 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 	}
 
 	outcome.Base = outcome.Point.Base
-	answer.Baseline, err = sel.Judged(ctx, outcome)
+	answer.Baseline, err = sel.AsPredicted().Judged(ctx, outcome)
 	if err != nil {
 		return nil, err
 	}
 	answer.Baseline.Unscaled = lacksAutoscaler(scope.Base, outcome.Point.Plan)
+
+	if answer.Margin > 0 && answer.Baseline.Meets && (answer.Best == nil || isCheaper(answer.Baseline, answer.Best)) {
+		answer.Baseline.LacksMargin, err = sel.MissesWithMargin(ctx, outcome.Base)
+		if err != nil {
+			return nil, err
+		}
+	}
 
 	// Record today's instance counts, and today's value of each key that the search varies.
 	for _, leaf := range today.Leaves() {
@@ -82,6 +89,14 @@ func runBaseline(ctx context.Context, sel *search.Selection, answer *Answer) (fi
 	}
 	findings.Join(baselineFindings(scope, outcome.Point)...)
 	return findings, nil
+}
+
+// isCheaper compares two fleets by their prices if both have one, and otherwise by their GPUs.
+func isCheaper(a, b *study.Fleet) bool {
+	if a.USDPerHour != nil && b.USDPerHour != nil {
+		return *a.USDPerHour < *b.USDPerHour
+	}
+	return a.GPUs < b.GPUs
 }
 
 // lacksAutoscaler reports whether the user's files have an autoscaler for a pool that has none in a plan.

@@ -49,14 +49,15 @@ func cheaperJobFindings(answer *Answer) (findings metrics.Findings) {
 		}
 	}
 
-	cheapest := answer.Best
+	best := answer.AsSized()
+	cheapest := best
 	for _, f := range rivals {
 		if f != nil && f.Job != nil && f.Job.Cost() < cheapest.Job.Cost() {
 			cheapest = f
 		}
 	}
 
-	if costRatio := cheapest.Job.Cost() / answer.Best.Job.Cost(); costRatio < maxCostRatio {
+	if costRatio := cheapest.Job.Cost() / best.Job.Cost(); costRatio < maxCostRatio {
 		findings.Add("cheaper_job",
 			"The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
 			human.Duration(cheapest.Job.EndMs), 100*(1-costRatio), cheapest.System)

@@ -27,13 +27,16 @@
 //	            size the alternatives, keep today's values,     search/alternatives.go
 //	            break ties by headroom, confirm any new leader  search/ties.go
 //	              ▼
-//	            describe: levers, margin, model error, files    answer.go
+//	            describe: levers, headroom, model error, files  answer.go
 //	              ▼
 //	Answer ◀─── run the opposite of each assumption             assumptions.go
 //
 // [search.Selection.Run] runs the middle stages. --scale max and --users max repeat exploring and
 // confirming for each load (maxload.go). --frontier runs concurrency sweeps instead (frontier.go). No step depends
 // on the order in which trials end, so the answer is the same on any number of cores.
+//
+// With --margin, the selection and the assumptions run on slower servers, and the winner is then described at the
+// predicted speed (search/slowdown.go).
 //
 // # How a winner is found
 //
@@ -70,8 +73,8 @@
 // For a whole-number setting of the engine, add a row to engineAxes in space/engine_axes.go, and its key and names
 // to internal/base/tunable. The search, results.csv and the edited deployment follow from the row. Remove the key from the
 // unsearched ones in agreement_test.go. Then look for other code that sets the key: a lever that assigns it fixes the
-// axis for its shapes, space/repair.go never lowers a value of an axis, and assumptions.go assumes that max_num_seqs is
-// not searched.
+// axis for its shapes, space/repair.go never lowers a value of an axis, and server_variants.go assumes that
+// max_num_seqs is not searched.
 //
 // Any other default axis goes into Scope.fleetGrids in space/axes.go. Each value multiplies the shapes, and so the
 // trials of the proof.

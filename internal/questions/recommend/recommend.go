@@ -3,6 +3,7 @@ package recommend
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ type Question struct {
 	Frontier bool
 	// NamesShare reports that the user has chosen the fraction of the requests that must meet the target.
 	NamesShare bool
-	ModelError float64 // the fraction by which pass times may be off
+	ModelError float64 // the fraction by which pass times may be off; a margin replaces it
 
 	// OnlyScreen says that only the first screen of the answer will be shown. A brief answer then skips the runs that
 	// cannot change that screen.
@@ -60,6 +61,7 @@ type Study struct {
 // Prepare checks a question, reads the trace and finds the shapes that can run.
 func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) (s *Study, err error) {
 	s = &Study{Question: q, trialBuilder: trialBuilder}
+	s.ModelError = cmp.Or(q.Margin, q.ModelError)
 	s.Base, err = restrictToFit(q.Base, q.GPUs, slices.Concat(q.Axes, q.Also))
 	if err != nil {
 		return nil, err
@@ -104,6 +106,7 @@ func (s *Study) Run(ctx context.Context) (answer *Answer, err error) {
 	if voids := rundir.TraceFindings(s.trialBuilder.Trace(s.Base), true).Of(metrics.Void); voids != nil &&
 		s.space != nil {
 		answer = newAnswer(s.space, s.ModelError)
+		answer.Margin = s.Margin
 		answer.Findings = voids
 		answer.Results.Target = &answer.Target
 		return answer, nil
@@ -126,6 +129,19 @@ func (s *Study) sizeFleet(ctx context.Context) (*Answer, error) {
 		return s.maximizeLoad(ctx)
 	}
 
+	answer, err := s.selectFleet(ctx)
+	if errors.Is(err, errNeedsSlowServers) {
+		s.BothSpeeds = true
+		return s.selectFleet(ctx)
+	}
+	return answer, err
+}
+
+// errNeedsSlowServers says that the winner of a search with a margin misses the target at the predicted speed. That is
+// rare, but faster servers form other batches, and get more load from a closed loop.
+var errNeedsSlowServers = errors.New("the fleet meets the SLO only on slower servers")
+
+func (s *Study) selectFleet(ctx context.Context) (*Answer, error) {
 	s.selection = search.NewSelection(s.space, s.Effort)
 	if s.Better != nil {
 		s.selection.Announce(s.Better)

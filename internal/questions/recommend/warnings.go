@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -35,11 +36,15 @@ func gpusOf(f *study.Fleet) float64 {
 // calibrationFinding warns if the corrections from measured runs decide the answer.
 func calibrationFinding(answer *Answer) (findings metrics.Findings) {
 	sensitivity := &answer.Sensitivity
-	if n := gpusOf(sensitivity.Uncalibrated); n < min(gpusOf(sensitivity.Faster), answer.Best.GPUs) ||
+	predictedGPUs := cmp.Or(sensitivity.AsPredicted, answer.Best).GPUs
+	if n := gpusOf(sensitivity.Uncalibrated); n < min(gpusOf(sensitivity.Faster), predictedGPUs) ||
 		n > gpusOf(sensitivity.Slower) {
 		needs := "no size that was tried meets the SLO"
 		if sensitivity.Uncalibrated != nil {
-			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, answer.Best.GPUs)
+			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, predictedGPUs)
+		}
+		if answer.Margin > 0 {
+			needs += " with no margin"
 		}
 		findings.Add("calibration",
 			"The built-in calibration to published benchmarks decides this answer, because without it %s: fit the latency model to one of your own servers.",

@@ -28,6 +28,8 @@ type SensitivityCase struct {
 	Harder bool
 	// Set holds its changes to the configuration.
 	Set []keys.Assignment
+	// Copies, unless it is zero, is the repetition of the traffic that the case needs.
+	Copies Repetition
 
 	condition, remedy string            // "if CONDITION; REMEDY would settle it"
 	plainCondition    string            // the condition without the flags and keys in parentheses
@@ -350,10 +352,7 @@ func mayBeConversations(c *SensitivityCase, p *Point) bool {
 	a := &p.Plan.Arrival
 	hasTimes := a.Rate != nil || (a.Mode == workload.ModeTrace && a.Users == nil && a.DrawnArrivals() == nil)
 	c.continuesConversations = true
-	hasPrefixCache := slices.ContainsFunc(p.Plan.Pools, func(pool run.Pool) bool {
-		return pool.Engine.EnablePrefixCaching
-	})
-	if !hasTimes || !hasPrefixCache || !readerAssumes(c, p) {
+	if !hasTimes || !p.hasPrefixCache() || !readerAssumes(c, p) {
 		return false
 	}
 

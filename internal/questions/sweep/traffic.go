@@ -1,17 +1,20 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// Traffic says what a trial runs on. The zero value is the given traffic.
+// Traffic says what a trial runs on. The zero value is the given traffic at the predicted speed.
 type Traffic struct {
 	Every    int // the [TrialBuilder.Thinning] of an excerpt, or 0
 	Copies   Repetition
 	Opposite *SensitivityCase // of an assumption, or nil
+	// Slowdown, unless it is 0, multiplies the time of each forward pass.
+	Slowdown float64
 	// AnswerTokens, unless it is 0, is the length to which each answer is cut.
 	AnswerTokens int32
 	// NoGaps leaves out inter-token latencies. Only trials that become rows of the results need them.
@@ -29,6 +32,9 @@ func (t Traffic) Run(ctx context.Context, tb *TrialBuilder, b *config.Base, abor
 		return RefusedTrial(err), nil, nil
 	}
 
+	if t.Slowdown != 0 {
+		p.slowDown(t.Slowdown)
+	}
 	p.Variation.AnswerTokens = t.AnswerTokens
 	p.NoGaps = t.NoGaps
 	p.markInner()
@@ -36,4 +42,13 @@ func (t Traffic) Run(ctx context.Context, tb *TrialBuilder, b *config.Base, abor
 
 	result, err := tb.RunExcerpt(ctx, p, t.Every, abort)
 	return result, p, err
+}
+
+// slowDown multiplies the time of each forward pass in the point's plan. Its configuration stays as it is.
+func (p *Point) slowDown(factor float64) {
+	p.Slowdown = factor
+	for i := range p.Plan.Pools {
+		settings := &p.Plan.Pools[i].Latency
+		settings.Speedup = cmp.Or(settings.Speedup, 1) / factor
+	}
 }

@@ -55,6 +55,8 @@ type Point struct {
 	Today bool `json:",omitzero"`
 	// Opposite names the [SensitivityCase] under which the point runs, which may have changed its trace.
 	Opposite string `json:",omitzero"`
+	// Slowdown is that of its [Traffic].
+	Slowdown float64 `json:",omitzero"`
 	// RangeCheck is set if a second run decides whether the load is too near the capacity for error ranges.
 	RangeCheck bool `json:"Margin,omitzero"`
 	// Longer is set if its traffic is a [Repetition], which approximates a load that never ends.

@@ -1,6 +1,7 @@
 package study
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
@@ -16,6 +17,10 @@ type Recommendation struct {
 	Target  Target   `json:"target"`
 	Trace   string   `json:"trace,omitempty"`    // how the request log was read
 	NotRead []string `json:"not_read,omitempty"` // the columns of the log that were not read
+
+	// Margin is the fraction by which the servers of the search were slower than predicted. Best, Baseline and the
+	// headroom have the predicted speed all the same.
+	Margin float64 `json:"margin,omitempty"`
 
 	Best         *Fleet `json:"best"`
 	BestMeasured *Fleet `json:"best_measured"` // the best inside the measured region, if Best is outside
@@ -62,6 +67,14 @@ type Recommendation struct {
 	Findings     metrics.Findings `json:"findings"`
 }
 
+// AsSized returns the best fleet at the speed at which its rivals and its confirmation ran, or nil.
+func (r *Recommendation) AsSized() *Fleet {
+	if r.Margin > 0 {
+		return cmp.Or(r.Sensitivity.Slower, r.Best)
+	}
+	return r.Best
+}
+
 // Fleet is a candidate that ran to its end. Settings holds the keys that the search has set, and Digest names
 // its trial. Without --window, WorstWindow is the worst quarter of an hour if the arrivals span more than
 // an hour, and otherwise the worst fourth of the run.
@@ -99,6 +112,9 @@ type Fleet struct {
 	Load *metrics.Load `json:"load,omitempty"`
 
 	Job *Job `json:"job,omitempty"` // nil unless a fixed amount of work was there from the start
+
+	// LacksMargin reports that today's fleet is cheaper and meets the target, but not on the search's slower servers.
+	LacksMargin bool `json:"lacks_margin,omitempty"`
 
 	// These are as in [Score].
 	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
@@ -210,6 +226,9 @@ type Sensitivity struct {
 	Faster       *Fleet  `json:"faster"`
 	Slower       *Fleet  `json:"slower"`
 	Uncalibrated *Fleet  `json:"uncalibrated"`
+	// AsPredicted is the cheapest fleet without the margin, if the search had one. Slower is then the best fleet on
+	// slower servers.
+	AsPredicted *Fleet `json:"as_predicted,omitempty"`
 	// SlowerChanges holds, by axis, the values in which Slower differs from the best fleet.
 	SlowerChanges map[string]string `json:"slower_changes,omitempty"`
 }

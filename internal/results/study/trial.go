@@ -94,6 +94,8 @@ type Trial struct {
 	Calls int `json:"calls,omitempty"`
 	// MostlyTPOT reports that more calls missed the bound on TPOT than that on TTFT, also in an aborted trial.
 	MostlyTPOT bool `json:"mostly_tpot,omitempty"`
+	// MostlyAtStart reports that the first quarter of the calls holds most of those that exceed a limit.
+	MostlyAtStart bool `json:"mostly_at_start,omitempty"`
 	// FullPool is "prefill" or "decode" if a run at full load has shown that this pool keeps a disaggregated fleet from
 	// sustaining its rate.
 	FullPool string `json:"full_pool,omitempty"`

@@ -36,6 +36,7 @@ func (r *Recommendation) ApplyVerdict() {
 		Target:       r.Target,
 		Trace:        r.Trace,
 		NotRead:      r.NotRead,
+		Margin:       r.Margin,
 		Closest:      &closest,
 		Baseline:     r.Baseline,
 		Confirmation: r.Confirmation,

@@ -30,7 +30,7 @@ func betterAtSamePrice(r *study.Recommendation) (better *study.Fleet) {
 		return nil
 	}
 
-	bestAttainment := attainmentOf(r.Best, &r.Target)
+	bestAttainment := attainmentOf(r.AsSized(), &r.Target)
 	toBeat := bestAttainment + max((1-bestAttainment)/2, noticeableGain)
 	for _, a := range r.Alternatives {
 		isSamePrice := a.Fleet != nil && !a.Advisory && !a.Fleet.Estimated && priceOf(a.Fleet) == priceOf(r.Best)
@@ -81,7 +81,7 @@ func describeAlsoTried(r *study.Recommendation) string {
 	var parts []string
 	for _, c := range r.Comparisons {
 		saves := c.Fleet != nil && isCheaper(c.Fleet, r.Best)
-		isBest := c.Fleet != nil && c.Fleet.Digest == r.Best.Digest
+		isBest := c.Fleet != nil && c.Fleet.Digest == r.AsSized().Digest
 		if len(comparedGPUs(r)) > 1 || len(r.Comparisons) < 2 || isBest || saves {
 			continue
 		}
@@ -192,7 +192,7 @@ func addAlternatives(t *page.Table, answer *study.Recommendation, medium outputM
 			}
 			text += "; " + strings.Join(slices.Compact(ends), " to ") + " meet the SLO"
 		}
-		t.AddText(label, text+r.remark)
+		t.AddText(label, text+withThisMargin(answer)+r.remark)
 		label = ""
 	}
 }

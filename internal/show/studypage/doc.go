@@ -2,7 +2,7 @@
 // of package page. It shows what package study has stored, and runs no trial.
 //
 // [OpenStudy] reads a study's folder for "reprise report". A command that has just finished a study
-// prints [SweepScreen] or [RecommendationTables]. The first screens are in opening_study.go.
+// prints [SweepScreen] or an [AnswerScreen]. The first screens are in opening_study.go.
 //
 //   - Sweeps are in sweep.go and axis_labels.go, and the load at which a fleet fails is in knee*.go.
 //   - Recommendations are in recommendation*.go, fleet*.go, alternatives.go and levers.go.

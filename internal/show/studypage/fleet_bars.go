@@ -38,7 +38,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	if r.Best != nil {
 		remark := describeVerdict(r.Best, &r.Target)
 		if c := r.Confirmation; c != nil {
-			remark += "; " + describeConfirmation(c, &r.Target)
+			remark += "; " + describeConfirmation(c, &r.Target) + withThisMargin(r)
 		}
 		bars = append(bars, fleetBar{"Recommended", remark, r.Best, chosenColour})
 	}
@@ -85,7 +85,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		shown := func(other fleetBar) bool {
 			return b.fleet != nil && other.fleet != nil && other.fleet.Digest == b.fleet.Digest
 		}
-		if !slices.ContainsFunc(bars, shown) {
+		if !slices.ContainsFunc(bars, shown) && !shown(fleetBar{fleet: r.AsSized()}) {
 			bars = append(bars, b)
 		}
 	}
@@ -261,6 +261,9 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 			note = "A bar is the cost of a fleet for an hour."
 		}
 	}
+	if r.Margin > 0 {
+		note += " The search ran on " + slowerServers(r) + "."
+	}
 	if len(bars) < 2 || longest == 0 {
 		return nil
 	}
@@ -316,6 +319,8 @@ func savingAnswer(best, today *study.Fleet) (headline, inAYear string) {
 		}
 	case today.Meets && after == before:
 		headline = "No saving: the search found no cheaper fleet than today's"
+	case today.LacksMargin:
+		headline = "Today's fleet meets the SLO but lacks the margin, which takes " + format(after-before) + " more"
 	case today.Meets:
 		headline = "Today's fleet meets the SLO on this traffic, but the recommended one takes " +
 			format(after-before) + " more"

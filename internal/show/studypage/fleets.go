@@ -33,7 +33,7 @@ func gpuTypes(f *study.Fleet) string {
 
 // fleetHeadline says in a sentence which GPUs serve which model, and for how much. A fleet stored by an older version
 // does not list its pools, so its stored description is returned.
-func fleetHeadline(f *study.Fleet) string {
+func fleetHeadline(f *study.Fleet, margin float64) string {
 	if f.Deployments == nil {
 		return f.System
 	}
@@ -42,11 +42,16 @@ func fleetHeadline(f *study.Fleet) string {
 		subject = human.Plural(f.Instances, "instance")
 		isSingular = f.Instances == 1
 	}
-	verb := " serve "
+	verb, pronoun := " serve ", "they are "
 	if isSingular {
-		verb = " serves "
+		verb, pronoun = " serves ", "it is "
 	}
-	return subject + verb + cmp.Or(f.Deployments[0].Model, "the traffic") + forAnHour(f) + "."
+
+	text := subject + verb + cmp.Or(f.Deployments[0].Model, "the traffic") + forAnHour(f)
+	if margin > 0 {
+		text += ", even if " + pronoun + formatMargin(margin) + " slower than predicted"
+	}
+	return text + "."
 }
 
 // instancesOf describes a pool, such as "3 × TP2".
@@ -421,6 +426,8 @@ func describeVerdict(f *study.Fleet, t *study.Target) string {
 			page.FormatAttainment(&p.Simulated), human.InClass(p.Class), page.FormatAttainment(&p.Measured))
 	case f.Unscaled:
 		return text + " at that fixed size, without the autoscaler"
+	case f.LacksMargin:
+		return text + ", but it lacks the margin"
 	case f.Meets:
 		return text
 	case f.Reason != "", f.Saturated: // results up to version 0.8.0 have no reason

@@ -196,7 +196,7 @@ func onlyFrontier(r *study.Recommendation) bool { return r.Frontier != nil && r.
 
 const spareCapacityNote = "Real traffic needs spare capacity: size a fleet with --slo."
 
-// frontierAnswer is [RecommendationTables] for a search without a target.
+// frontierAnswer is [recommendationTables] for a search without a target.
 func frontierAnswer(r *study.Recommendation) []page.Table {
 	tables := frontierTables(r)
 	var rest page.Table

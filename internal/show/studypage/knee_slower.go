@@ -42,8 +42,31 @@ func addGivenLoads(t *page.Table, s *study.Sweep) {
 	}
 }
 
+// describeTails gives the error ranges of the tails that the SLO limits, for the best trial, or for the first if none
+// passes. It may return "".
+func describeTails(s *study.Sweep) string {
+	row, name := BestRow(s)
+	if first := slices.IndexFunc(s.Rows.Rows, func(r study.Row) bool { return r.Status == study.OK }); row == nil && first >= 0 {
+		row, name = &s.Rows.Rows[first], recordName(s.Axes, SweepRecords(s)[first])
+	}
+	if row == nil || row.Expected() == nil {
+		return ""
+	}
+
+	tails := study.TailRanges(row.Objectives, row.Deployments())
+	if tails == "" {
+		return ""
+	}
+	return "with " + name + ", they " + tails
+}
+
 // addRange says what real servers would show at the highest load that meets the target, if the latency model has ranges.
 func addRange(t *page.Table, s *study.Sweep) {
+	if tails := describeTails(s); tails != "" {
+		t.AddText("real servers", tails)
+		return
+	}
+
 	var highest *study.Point
 	for i, p := range s.Points {
 		isKnee := func(k study.Knee) bool {

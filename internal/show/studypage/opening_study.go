@@ -29,6 +29,10 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 			Style:    page.Bad,
 			Reasons:  []string{"The SLO is " + describeTarget(&r.Target, shownLoad(r)) + "."},
 		}}
+	if r.Margin > 0 {
+		opening.Answer.Headline += " on " + slowerServers(r)
+	}
+
 	fleet := cmp.Or(r.Best, r.Closest)
 	if fleet == nil {
 		return opening
@@ -63,7 +67,7 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *pag
 		opening.Title = cmp.Or(hardware.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
 	}
 	opening.Answer.Range = human.Join(" ", opening.Answer.Range,
-		strings.Join(sensitivitySentences(fleetSensitivityRows(r, true)), " "))
+		strings.Join(sensitivitySentences(fleetSensitivityRows(r)), " "))
 
 	cost := page.CostTile(page.OrNaN(fleet.USDPerHour), page.OrNaN(fleet.USDPerMillion), fleet.GPUs)
 	if opening.Answer.Price != "" && fleet.USDPerMillion != nil { // the answer has the price of an hour

@@ -14,7 +14,7 @@ import (
 // describeIfSlower says which fleet is needed if real servers are slower than predicted, or is "".
 func describeIfSlower(r *study.Recommendation) string {
 	s := &r.Sensitivity
-	if s.Slower == nil && s.Faster == nil {
+	if r.Margin > 0 || (s.Slower == nil && s.Faster == nil) {
 		return ""
 	}
 	condition := fmt.Sprintf(" if servers are %s slower than predicted", roundedPercent(s.Factor-1))
@@ -29,6 +29,45 @@ func describeIfSlower(r *study.Recommendation) string {
 	return formatGPUs(s.Slower) + " in this layout" + condition
 }
 
+// marginAdvice recommends a margin for a fleet that fails on slower servers, if its speed is only predicted and its
+// question allows a margin. Otherwise it returns "".
+func marginAdvice(r *study.Recommendation, medium outputMedium) string {
+	s := &r.Sensitivity
+	holds := s.Slower != nil && len(s.SlowerChanges) == 0 && s.Slower.GPUs == r.Best.GPUs
+	isOnlyPredicted := r.Best.Expected != nil && !isCorrected(r.Best)
+	allowsMargin := r.MaxLoad == nil && r.Frontier == nil
+	if describeIfSlower(r) == "" || holds || !isOnlyPredicted || !allowsMargin {
+		return ""
+	}
+	return "about half of the measured servers are slower than predicted" + medium.hint(", so plan with --margin 15%")
+}
+
+// describeNoMargin names the fleet that the predicted speed needs, if the margin has a cost. Otherwise it returns "".
+func describeNoMargin(r *study.Recommendation) string {
+	fleet := r.Sensitivity.AsPredicted
+	switch {
+	case fleet == nil || !isCheaper(fleet, r.Best):
+		return ""
+	case len(comparedGPUs(r)) > 1:
+		return "about " + gpuTypes(fleet) + forAnHour(fleet)
+	}
+	return "about " + formatGPUs(fleet) + forAnHour(fleet)
+}
+
+func formatMargin(margin float64) string { return human.Unit(fmt.Sprintf("%.6g", 100*margin), "%") }
+
+func slowerServers(r *study.Recommendation) string {
+	return "servers that are " + formatMargin(r.Margin) + " slower than predicted"
+}
+
+// withThisMargin returns the suffix of a claim that rests on the trials of a search with a margin, or "".
+func withThisMargin(r *study.Recommendation) string {
+	if r.Margin == 0 {
+		return ""
+	}
+	return " with this margin"
+}
+
 // slowerSize describes the fleet that is needed if servers are slower. If it has another GPU type than the best fleet,
 // the GPU counts are not comparable, so its price is added.
 func slowerSize(s *study.Sensitivity) string {
@@ -41,11 +80,15 @@ func slowerSize(s *study.Sensitivity) string {
 	return text + withChanges(changes)
 }
 
-// onSlowerServers is [describeIfSlower] as a sentence.
+// onSlowerServers is [describeIfSlower] as a sentence, or else describes the margin.
 func onSlowerServers(r *study.Recommendation) string {
 	s := &r.Sensitivity
 	condition := "If real servers are " + roundedPercent(s.Factor-1) + " slower than predicted, "
 	switch {
+	case describeNoMargin(r) != "":
+		return "The fleet is sized for " + slowerServers(r) + ". With no margin, the SLO takes " + describeNoMargin(r) + "."
+	case r.Margin > 0:
+		return "The fleet is sized for " + slowerServers(r) + "."
 	case describeIfSlower(r) == "":
 		return ""
 	case s.Slower == nil:
@@ -69,14 +112,14 @@ func onRealServers(r *study.Recommendation) string {
 	return text
 }
 
-// describeMargin says how near the best fleet is to failing. It returns "" for a search for the highest load, which
-// leaves no margin.
-func describeMargin(r *study.Recommendation) string {
+// describeOneFewer says how near the best fleet is to failing. It returns "" for a search for the highest load, which
+// leaves no headroom.
+func describeOneFewer(r *study.Recommendation) string {
 	f := r.OneFewer
 	if f == nil || r.MaxLoad != nil {
 		return describeHeadroom(r)
 	}
-	text := "with one instance fewer, " + describeResult(f, &r.Target, "SLO attainment is ", "")
+	text := "with one instance fewer, " + describeResult(f, &r.Target, "SLO attainment is ", "") + withThisMargin(r)
 	if f.Saturated {
 		text += " and the queue grows"
 	}
@@ -95,6 +138,10 @@ func withExcerptNote(r *study.Recommendation, margin string) string {
 func describeHeadroom(r *study.Recommendation) string {
 	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
 	quantity := scaledQuantity(shownLoad(r))
+	if r.Margin > 0 {
+		quantity += " at the predicted speed"
+	}
+
 	switch headroom := r.Headroom; {
 	case r.MaxLoad != nil:
 		return ""

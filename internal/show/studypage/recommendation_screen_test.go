@@ -57,15 +57,76 @@ func splitOnTwoGPUTypes(t *testing.T) *study.Recommendation {
 const syntheticLoad = `{"scale": 1, "speedup": 1, "rate": 3, "single_calls": true, "reached": true,
 	"assumed": {"input": 8000, "output": 300, "input_range": [153, 64000], "output_range": [14, 2400]}}`
 
-func TestPoolsOnTwoGPUTypesFitOneScreen(t *testing.T) {
+// printed returns the screen of an answer in 80 columns, without its warnings.
+func printed(t *testing.T, s AnswerScreen, r *study.Recommendation) string {
 	t.Setenv("COLUMNS", "80")
-	r := splitOnTwoGPUTypes(t)
+	answer := *r
+	answer.Findings = r.Findings.Of(metrics.Note)
+
 	var screen strings.Builder
-	check(t, page.WriteText(&screen, RecommendationTables(r, "best"), false))
-	if lines := strings.Count(screen.String(), "\n"); lines > 26 {
-		t.Errorf("%d lines, want at most 26:\n%s", lines, &screen)
+	check(t, page.WriteText(&screen, s.Tables(&answer), false))
+	return screen.String()
+}
+
+func TestAnAnswerThatFitsLosesNoRow(t *testing.T) {
+	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Trace: "a log", Router: "a router"}
+
+	expect.Equal(t, "screen", printed(t, AnswerScreen{}, r), printed(t, AnswerScreen{Verbose: true}, r))
+}
+
+func TestAnAnswerWithAMarginSaysWhichSpeedEachRowHas(t *testing.T) {
+	r := splitOnTwoGPUTypes(t)
+	sized := *r.Best
+	sized.Digest = "on slower servers"
+	r.Margin = 0.125
+	r.Sensitivity = study.Sensitivity{Factor: 1.125, Slower: &sized, AsPredicted: &study.Fleet{GPUs: 6, USDPerHour: new(15.0)}}
+	r.Baseline = &study.Fleet{GPUs: 6, Meets: true, LacksMargin: true}
+	r.Comparisons = r.Comparisons[2:]
+	r.Comparisons[1].Fleet = &sized
+
+	screen := strings.Join(strings.Fields(printed(t, AnswerScreen{Verbose: true}, r)), " ")
+	_, html := screenAndPage(t, r)
+
+	wantAll(t, screen, "even if they are 12.5 % slower than predicted.", "60 % more traffic at the predicted speed",
+		"no margin about 6 GPUs for $15.00 an hour", "but it lacks the margin", "nothing cheaper found with this margin")
+	wantNone(t, screen, "if slower", "replaces", "P/D disaggregation (")
+	wantAll(t, html, "With no margin, the SLO takes about 6 GPUs")
+	wantNone(t, html, "Disaggregated on h100")
+}
+
+func TestOnlyAnUncorrectedFleetThatFailsOnSlowerServersIsToldOfTheMargin(t *testing.T) {
+	for _, c := range []struct {
+		name                  string
+		extraGPUs, correction float64
+		maxLoad               *float64
+		want                  string
+	}{
+		{name: "it fails", extraGPUs: 1, want: "about half*--margin 15%"},
+		{name: "it holds"},
+		{name: "a correction", extraGPUs: 1, correction: 1.1},
+		{name: "the highest load", extraGPUs: 1, maxLoad: new(2.0)},
+	} {
+		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), MaxLoad: c.maxLoad}
+		r.Best.Expected = &metrics.Expected{}
+		r.Best.Deployments[0].Correction = c.correction
+		r.Sensitivity = study.Sensitivity{Factor: 1.25, Slower: &study.Fleet{GPUs: r.Best.GPUs + c.extraGPUs}}
+
+		expect.Says(t, c.name, marginAdvice(r, onScreen), c.want)
 	}
-	wantAll(t, screen.String(), "assumed, no bursts", "may need", "(--also fp8)", "Before you buy")
+}
+
+func TestPoolsOnTwoGPUTypesFitOneScreen(t *testing.T) {
+	r := splitOnTwoGPUTypes(t)
+
+	screen := printed(t, AnswerScreen{Dir: "best"}, r)
+	if lines := strings.Count(screen, "\n"); lines > 20 {
+		t.Errorf("%d lines, want at most 20:\n%s", lines, screen)
+	}
+	wantAll(t, screen, "run as", "predicted", "cost", "headroom", "if slower", "may need", "may save", "-v adds")
+
+	verbose := printed(t, AnswerScreen{Dir: "best", Verbose: true}, r)
+	wantAll(t, verbose, "assumed, no bursts", "(--also fp8)", "Before you buy", "room for 216", "replaces", "a100")
+	wantNone(t, verbose, "-v adds")
 
 	_, html := screenAndPage(t, r)
 	wantAll(t, html, "room for 216 requests", r.Router, "which missed the SLO on the traffic repeated", "would be enough if all lengths are equal")

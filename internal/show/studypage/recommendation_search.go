@@ -24,16 +24,18 @@ func describeSearch(r *study.Recommendation, medium outputMedium) string {
 		}
 		return "no configuration can run; " + remedy
 	case s.Proven && r.Best == nil:
-		return fmt.Sprintf("no fleet of up to %s meets the SLO, among %s", human.Plural(s.MaxGPUs, "GPU"), combinations)
+		return fmt.Sprintf("no fleet of up to %s meets the SLO%s, among %s",
+			human.Plural(s.MaxGPUs, "GPU"), withThisMargin(r), combinations)
 	case s.Proven:
-		return "no cheaper fleet among " + combinations
+		return "no cheaper fleet" + withThisMargin(r) + " among " + combinations
 	case r.Best == nil:
 		return fmt.Sprintf("none found up to %s in %s", human.Plural(s.MaxGPUs, "GPU"), effort) +
 			medium.hint("; a higher --max-trials tries all")
 	case s.Brief, c != nil && c.Replaced != nil:
-		return "nothing cheaper found"
+		return "nothing cheaper found" + withThisMargin(r)
 	}
-	return "nothing cheaper in " + effort + medium.hint("; a higher --max-trials tries every cheaper fleet")
+	return "nothing cheaper" + withThisMargin(r) + " in " + effort +
+		medium.hint("; a higher --max-trials tries every cheaper fleet")
 }
 
 // describeUntried names what the search did not try, and what may therefore be cheaper.

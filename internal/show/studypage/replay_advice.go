@@ -31,8 +31,8 @@ func isLongLog(load *metrics.Load) bool {
 	return atRecordedTimes && load.SingleCalls && load.SpanS > maxWholeLogS
 }
 
-// PeakCheck returns the advice to replay the peak of a long log on the fleet in dir. It returns nil for other traffic.
-func PeakCheck(r *study.Recommendation, dir string) []page.Table {
+// peakCheck returns the advice to replay the peak of a long log on the fleet in dir. It returns nil for other traffic.
+func peakCheck(r *study.Recommendation, dir string) []page.Table {
 	needsProgram := func(d metrics.Deployment) bool { return d.Router == routing.Program }
 	if r.Best == nil || dir == "" || !isLongLog(r.Best.Load) || slices.ContainsFunc(r.Best.Deployments, needsProgram) {
 		return nil

@@ -53,9 +53,8 @@ func strongestCases(
 	return harder, easier
 }
 
-// fleetSensitivityRows returns at most two rows on the assumptions that decide a recommendation. The row on a smaller
-// fleet is included only if inDetail is set.
-func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensitivityRow) {
+// fleetSensitivityRows returns at most two rows on the assumptions that decide a recommendation.
+func fleetSensitivityRows(r *study.Recommendation) (rows []sensitivityRow) {
 	if r.MaxLoad != nil || (r.Maximized != "" && r.Best == nil) {
 		return loadSensitivityRows(r.DependsOn, []string{maximizedAxis(r)}, []study.Knee{{Meets: r.MaxLoad}})
 	}
@@ -71,7 +70,7 @@ func fleetSensitivityRows(r *study.Recommendation, inDetail bool) (rows []sensit
 		rows = append(rows, sensitivityRow{"may need", needs + " " + harder.Text})
 	}
 
-	if inDetail && easier != nil && easier.GPUs != nil {
+	if easier != nil && easier.GPUs != nil {
 		rows = append(rows, sensitivityRow{
 			"may save",
 			human.Plural(int(*easier.GPUs), "GPU") + withChanges(easier.Changes) + " would be enough " + easier.Text,

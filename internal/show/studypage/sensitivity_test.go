@@ -16,12 +16,12 @@ func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
 		moved(false, 5, "if d"), moved(false, 2, "if e"), moved(false, 4, "if f"),
 	}}
 	r.DependsOn[5].Changes = map[string]string{"pools": "one"}
-	if got, want := fleetSensitivityRows(r, true), []sensitivityRow{{"may need", "50 GPUs if b"}, {"may save", "2 GPUs with one pool would be enough if e"}}; !slices.Equal(got, want) {
+	if got, want := fleetSensitivityRows(r), []sensitivityRow{{"may need", "50 GPUs if b"}, {"may save", "2 GPUs with one pool would be enough if e"}}; !slices.Equal(got, want) {
 		t.Error(got)
 	}
 	r.MaxLoad = new(10.0)
 	r.Maximized = "arrival.users"
-	if got, want := fleetSensitivityRows(r, true), []sensitivityRow{{"may fall", "to 2 users if b"}, {"may rise", "to 50 users with one pool if e"}}; !slices.Equal(got, want) {
+	if got, want := fleetSensitivityRows(r), []sensitivityRow{{"may fall", "to 2 users if b"}, {"may rise", "to 50 users with one pool if e"}}; !slices.Equal(got, want) {
 		t.Error(got)
 	}
 }

@@ -89,7 +89,7 @@ func rangesOf(rows []byte) rangesByDigest {
 }
 
 func newRecommendationStudy(r *study.Recommendation, records []study.Record) *Study {
-	s := &Study{tables: recommendationTables(r, onPage)}
+	s := &Study{tables: recommendationTables(r, onPage, nil)}
 	if len(r.Frontier) > 0 {
 		s.frontierPlots = frontierTradeoff(r.Frontier).plots()
 	}

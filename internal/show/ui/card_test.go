@@ -101,7 +101,7 @@ func TestALoweredContextReachesTheCardItsCommandAndTheSearch(t *testing.T) {
 		"--tp=2":               `{"points":[{"load":4,"purpose":"given","reason":"would not start"}],"repairs":[{"key":"engine.max_model_len","value":9216}]}`,
 		"--max-model-len=9216": swept(2, true),
 	}))
-	form := []string{"a.tp", "2", "b.gpu", "h100-sxm"}
+	form := []string{"a.tp", "2", "b.gpu", "h100-sxm", "margin", "0"}
 	got := s.post("/answer", form...)
 	wantIn(t, visible(got["result-a"]), "Meets the SLO", "“Max context” was lowered to 9,216")
 	wantIn(t, visible(got["headline"]), "Setup A (2 ×")

@@ -127,13 +127,17 @@ type searchOutcome struct {
 	skippedSetups []string // upper-case letters of the setups with a search that could not win
 }
 
-// best returns the cheapest winner or card that meets the SLO, or nil.
+// best returns the cheapest winner or card that meets the SLO, or nil. Only winners have been tested with a margin.
 func (o *searchOutcome) best() *setupResult {
-	var winners []*setupResult
+	var setups []*setupResult
 	for _, w := range o.winners {
-		winners = append(winners, w.setupResult)
+		setups = append(setups, w.setupResult)
 	}
-	if setup, _ := bestSetup(append(winners, o.cards...)); setup != nil && setup.meetsSLO() {
+	if !o.hasMargin() {
+		setups = append(setups, o.cards...)
+	}
+
+	if setup, _ := bestSetup(setups); setup != nil && setup.meetsSLO() {
 		return setup
 	}
 	return nil
@@ -227,6 +231,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 			"No fleet was found to "+outcome.goalText(),
 			g.Group{
 				outcome.renderFailures(),
+				paragraph(outcome.marginRemark(nil)),
 				s.renderSavings(outcome, math.Inf(1)),
 				hint(outcome.scopeText()),
 			},
@@ -261,6 +266,7 @@ func (s *Server) renderCheapest(outcome *searchOutcome) g.Node {
 	}
 
 	content = append(content,
+		paragraph(outcome.marginRemark(best)),
 		s.renderSavings(outcome, cmp.Or(best.cost())),
 		outcome.renderFailures(),
 		hint(outcome.scopeText()),
@@ -317,7 +323,9 @@ func (w *searchWinner) description() string {
 		detail += " It can take " + w.form.loadText(*w.knee.Meets) + "."
 	}
 
-	if slower := rec.Sensitivity.Slower; slower != nil {
+	if rec.Margin > 0 {
+		detail += " " + marginText(rec)
+	} else if slower := rec.Sensitivity.Slower; slower != nil {
 		detail += " Servers that are " + slowerLabel + " need " + fleetSizeText(slower) + slowerFleetChanges(rec) + "."
 	}
 

@@ -42,9 +42,22 @@ func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 		{"a rejected winner", map[string]string{"--tp=2": swept(3, false)}, "That is setup A. A search found Three, but a simulation of that setup does not confirm", 0},
 		{"nothing passes", map[string]string{"sweep": swept(3, false)}, "No fleet was found", 0},
 	} {
-		got := open(t, searching(threeReplicas, c.cards)).post("/fleet")["fleet"]
+		got := open(t, searching(threeReplicas, c.cards)).post("/fleet", "margin", "0")["fleet"]
 		if !strings.Contains(visible(got), c.want) || len(sets(got)) != c.buttons {
 			t.Errorf("%s: want %q and %d buttons: %s", c.name, c.want, c.buttons, visible(got))
+		}
+	}
+}
+
+func TestOnlyTheSearchHasAMargin(t *testing.T) {
+	answer := `{"margin":0.15,` + threeReplicas[1:]
+	s := open(t, searching(answer, map[string]string{"--instances=3": swept(6, true)}))
+
+	// The cheaper setup was not tested on slower servers, so it does not win.
+	wantIn(t, visible(s.post("/fleet", "margin", "15")["fleet"]), "6 GPUs for", "15 % slower", "Setup A can")
+	for _, c := range s.taken() {
+		if slices.Contains(c.args, "--margin=15%") != (c.args[0] == "recommend") {
+			t.Errorf("ran %q", c.args)
 		}
 	}
 }
@@ -105,9 +118,9 @@ func TestASearchIsHeldAgainstTheCheapestFleetOfAll(t *testing.T) {
 		io.WriteString(stderr, `{"event":"best","trials":1,"fleet":{"gpus":2,"usd_per_hour":20}}`+"\n")
 		return searching("{}", nil)(ctx, args, stdin, stdout, stderr)
 	})
-	got := s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "11")
+	got := s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "11", "margin", "0")
 	wantIn(t, got["trials"], "for setup A")
 	wantIn(t, got["fleet"], "Setup B needed no search", "Search report for setup A")
-	got = s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "10")
+	got = s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "10", "margin", "0")
 	wantIn(t, visible(got["trials"]), "for setup B; the cheapest so far has 4 GPUs for $10.00")
 }

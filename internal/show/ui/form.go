@@ -195,6 +195,7 @@ func (r formRenderer) fieldGrid(fields []formField, setupLetter string) g.Node {
 func (r formRenderer) control(field formField, setupLetter string) g.Node {
 	options := r.catalogue.optionsFor(field)
 	isTrafficField := setupLetter == "" &&
+		field.name != marginField.name &&
 		field.configKey != gpuField.configKey &&
 		field.configKey != priceField.configKey
 	if setupLetter != "" {

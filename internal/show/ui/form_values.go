@@ -217,15 +217,17 @@ func (s *Server) validateFields(form *checkedForm) *commandError {
 		}
 	}
 
+	searchFields := []formField{marginField}
 	for _, other := range otherGPUs {
-		for _, f := range []formField{other.gpu, other.price} {
-			delete(unknownFields, f.name)
-			value, cmdErr := s.validateField(f, form.get(f))
-			if cmdErr != nil {
-				return cmdErr
-			}
-			form.set(f, value)
+		searchFields = append(searchFields, other.gpu, other.price)
+	}
+	for _, f := range searchFields {
+		delete(unknownFields, f.name)
+		value, cmdErr := s.validateField(f, form.get(f))
+		if cmdErr != nil {
+			return cmdErr
 		}
+		form.set(f, value)
 	}
 
 	if len(unknownFields) > 0 {

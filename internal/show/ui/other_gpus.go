@@ -52,5 +52,6 @@ func (r formRenderer) otherGPUsSection() g.Node {
 		hint("It tries the GPU types of your setups. Add others with what you would pay for them."),
 		h.Div(h.ID("others"), g.Map(otherGPUs, func(other otherGPU) g.Node {
 			return r.fieldGrid([]formField{other.gpu, other.price}, "")
-		})))
+		})),
+		r.fieldGrid([]formField{marginField}, ""))
 }

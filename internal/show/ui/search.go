@@ -55,6 +55,9 @@ func (s *fleetSearch) command() command {
 	if prices != nil {
 		cmd = cmd.withArgs(priceField.formatArg(strings.Join(prices, ",")))
 	}
+	if s.form.hasMargin() {
+		cmd = cmd.withArgs(marginField.formatArg(s.form.get(marginField)))
+	}
 	return cmd
 }
 

@@ -26,6 +26,7 @@ type Outcome struct {
 	Passed        bool
 	scaleFraction float64 // the fraction of the instances and the traffic that was simulated
 	onExcerpt     bool
+	isSlowed      bool    // it ran with a margin
 	attain        float64 // the attainment that the target requires
 }
 
@@ -122,6 +123,9 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 		Job:                 outcome.Job(),
 		Latency:             outcome.LatencyAt(&scope.Lab.Target),
 		Expected:            outcome.Expected(),
+	}
+	if outcome.isSlowed { // the error ranges apply only to the prediction
+		fleet.Expected = nil
 	}
 	if !outcome.Passed {
 		fleet.Reason = outcome.Verdict(&scope.Lab.Target).Reason()

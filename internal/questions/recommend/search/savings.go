@@ -63,7 +63,7 @@ func (sel *Selection) mayLead(cell space.Cell, best *Outcome) bool {
 func (sel *Selection) sizeWithLevers(
 	ctx context.Context, sp *space.Space, limit Limit, similar *Outcome,
 ) (*Outcome, error) {
-	baseSearch := New(sp).withScreening()
+	baseSearch := New(sp).withSlowdown(sel.baseSearch.traffic.Slowdown).withScreening()
 	first, err := baseSearch.findAcrossCells(ctx, sp.Shapes(), limit, similar)
 	rivals := sel.Uses().Rivals
 	if err != nil || first == nil || rivals == nil {

@@ -2,6 +2,7 @@ package search
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
@@ -14,6 +15,11 @@ type Effort struct {
 	// question is. Prove asks for the proof alone.
 	Thorough, Prove bool
 	MaxTrials       int // the most candidates that the proof may add
+
+	// Margin is the fraction by which the servers of every trial are slower than predicted. With BothSpeeds, a fleet
+	// must pass at the predicted speed too.
+	Margin     float64
+	BothSpeeds bool
 
 	// These are for bench/recommend. Large treats a small question as a large one, and Without switches off a shortcut.
 	Large   bool
@@ -64,6 +70,10 @@ type Selection struct {
 func NewSelection(sp *space.Space, effort Effort) *Selection {
 	baseSearch := New(sp)
 	baseSearch.disabledShortcut = effort.Without
+	baseSearch.needsBothSpeeds = effort.BothSpeeds
+	if effort.Margin > 0 {
+		baseSearch = baseSearch.withSlowdown(1 + effort.Margin)
+	}
 	return newSelection(baseSearch, effort)
 }
 
@@ -175,18 +185,31 @@ func (sel *Selection) Unrefuted() *Outcome {
 }
 
 // Results lists the candidates that were tried and the shapes that were excluded, in the order of the axes. The
-// longer runs follow, stage by stage.
+// longer runs follow, stage by stage. With a margin, a column gives that of each row, and the winners also have a row
+// at the predicted speed.
 func (sel *Selection) Results() study.Results {
+	const marginColumn = "margin"
 	rows := sel.space.ExcludedRows()
-	for _, o := range sel.baseSearch.outcomes.inGridOrder() {
-		rows = append(rows, o.RowOf(study.Row{Trial: o.Trial}, nil))
+	addRows := func(s *Search) {
+		for _, o := range s.outcomes.inGridOrder() {
+			margin := space.Labels{marginColumn: "0"}
+			if o.isSlowed {
+				margin[marginColumn] = fmt.Sprint(sel.effort.Margin)
+			}
+			rows = append(rows, o.RowOf(study.Row{Trial: o.Trial, Longer: s.isRepeated()}, margin))
+		}
+	}
+
+	var extraColumns []string
+	addRows(sel.baseSearch)
+	if sel.effort.Margin > 0 {
+		extraColumns = []string{marginColumn}
+		addRows(sel.baseSearch.withSlowdown(0))
 	}
 	space.SortRows(rows)
 
 	for _, stage := range sel.stages {
-		for _, o := range stage.outcomes.inGridOrder() {
-			rows = append(rows, o.RowOf(study.Row{Trial: o.Trial, Longer: true}, nil))
-		}
+		addRows(stage)
 	}
-	return sel.space.Results(rows)
+	return sel.space.Results(rows, extraColumns...)
 }

@@ -130,9 +130,9 @@ func (sel *Selection) SizeWith(
 	})
 }
 
-// OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. cheapest is the
-// result of [Selection.SizeWith] for the best fleet. A GPU type is skipped if its fleet is no cheaper than that result
-// even without the change.
+// OnAnyGPU returns the cheapest fleet of any GPU type with a change, or nil. cheapest is the result of
+// [Selection.SizeWith] for the best fleet. If the change cannot save GPUs, a GPU type is skipped if its fleet is no
+// cheaper than that result even without the change.
 func (sel *Selection) OnAnyGPU(
 	ctx context.Context,
 	best, cheapest *Outcome,
@@ -142,7 +142,8 @@ func (sel *Selection) OnAnyGPU(
 ) (*Outcome, error) {
 	for _, cell := range sel.space.Cells() {
 		rival := sel.cheapestWith(inCell(cell))
-		if cell.GPU == best.GPU || !costsMore(cheapest, rival) {
+		mayWin := rival != nil && (sizeFactor < 1 || costsMore(cheapest, rival))
+		if cell.GPU == best.GPU || !mayWin {
 			continue
 		}
 		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival, change, sizeFactor, limit.Below(cheapest))

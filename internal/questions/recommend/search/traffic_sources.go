@@ -86,12 +86,13 @@ func (sel *Selection) numRivalStages() int {
 
 // Under returns a search under a sensitivity case, on the traffic that decided the fleet's size. This is the given
 // traffic or its excerpt. Copies are used instead if the trace has few rows or did not reach its load, or if a fleet
-// has failed on copies.
+// has failed on copies. A case may also bring its own copies.
 func (sel *Selection) Under(sensitivity *sweep.SensitivityCase, fleet *Outcome) *Search {
 	t := sweep.Traffic{Opposite: sensitivity, Copies: sel.Uses().Decisive.traffic.Copies}
 	if fleet.Point.HasFewRows() || !fleet.Reached() {
 		t.Copies, _ = sweep.RepetitionOf(fleet.Point.Plan, fleet.Trial)
 	}
+	t.Copies = cmp.Or(sensitivity.Copies, t.Copies)
 	if t.Copies.Copies == 0 {
 		t.Every = sel.Uses().Checks.traffic.Every
 	}

@@ -1,0 +1,67 @@
+package search
+
+import (
+	"context"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// A selection with a margin runs all its trials on slower servers. The answer describes its winner through a view of
+// that selection at the predicted speed.
+
+// withSlowdown returns the same search with another [sweep.Traffic].Slowdown. s may be nil.
+func (s *Search) withSlowdown(factor float64) *Search {
+	if s == nil {
+		return nil
+	}
+
+	mode := s.trialMode
+	mode.traffic.Slowdown = factor
+	other := s.newSearch(mode)
+	other.screeningSearch = s.screeningSearch.withSlowdown(factor)
+	return other
+}
+
+// isOnlySlowed reports whether the search runs whole fleets of slower servers on the given traffic.
+func (s *Search) isOnlySlowed() bool {
+	slowdown := s.traffic.Slowdown
+	return slowdown != 0 && s.trialMode == trialMode{traffic: sweep.Traffic{Slowdown: slowdown}}
+}
+
+// AsPredicted returns a selection with the same fleets and traffic, whose further trials run at the predicted speed.
+// It serves only to describe the winner, and must not confirm fleets. Without a margin, it is sel itself.
+func (sel *Selection) AsPredicted() *Selection {
+	if sel.effort.Margin == 0 {
+		return sel
+	}
+
+	predicted := *sel
+	predicted.baseSearch = sel.baseSearch.withSlowdown(0)
+	predicted.excerptSearch = sel.excerptSearch.withSlowdown(0)
+	predicted.stages = nil
+	for _, stage := range sel.stages {
+		predicted.stages = append(predicted.stages, stage.withSlowdown(0))
+	}
+	return &predicted
+}
+
+// RunAsPredicted returns the complete run of a fleet at the predicted speed. Without a margin, it is the fleet itself.
+func (sel *Selection) RunAsPredicted(ctx context.Context, fleet *Outcome) (*Outcome, error) {
+	if sel.effort.Margin == 0 {
+		return fleet, nil
+	}
+	return sel.baseSearch.withSlowdown(0).RunWhole(ctx, fleet.Candidate)
+}
+
+// MissesWithMargin reports whether a fleet from outside the search misses the target on slower servers.
+func (sel *Selection) MissesWithMargin(ctx context.Context, b *config.Base) (bool, error) {
+	trial, point, err := sel.baseSearch.traffic.Run(ctx, sel.scope.Lab, b, true)
+	if err != nil || trial.Status != study.OK {
+		return err == nil, err
+	}
+
+	fleet, err := sel.Judged(ctx, &Outcome{Trial: trial, Point: point, Base: b})
+	return err == nil && !fleet.Meets, err
+}

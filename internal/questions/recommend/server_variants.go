@@ -1,0 +1,175 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// serverVariant is a change to the servers for which the cheapest fleet is sized again. Unlike a sensitivity case, it
+// is sized even if the result barely differs.
+type serverVariant struct {
+	applies    bool
+	selection  *search.Selection // with the margin, or at the predicted speed
+	search     *search.Search    // one of the selection's
+	change     func(*sweep.Point) []keys.Assignment
+	sizeFactor float64 // a guess of the result, as a multiple of the best fleet
+	limit      search.Limit
+
+	result  **study.Fleet
+	outcome *search.Outcome // of the result
+}
+
+// size sets the variant's result, unless no fleet passes.
+func (v *serverVariant) size(ctx context.Context, best *search.Outcome) error {
+	scope := v.selection.Space().Scope()
+	o, err := v.selection.SizeWith(ctx, v.search, best, v.change, v.sizeFactor, v.limit)
+	if o != nil && !o.Facts(&scope.Lab.Target).NoStart {
+		v.outcome = o
+		*v.result = search.FleetOf(scope, o)
+	}
+	return err
+}
+
+// tryOtherGPUs replaces the variant's result if another GPU type is cheaper with its change.
+func (v *serverVariant) tryOtherGPUs(ctx context.Context, best *search.Outcome) (err error) {
+	v.outcome, err = v.selection.OnAnyGPU(ctx, best, v.outcome, v.change, v.sizeFactor, v.limit)
+	if v.outcome != nil {
+		*v.result = search.FleetOf(v.selection.Space().Scope(), v.outcome)
+	}
+	return err
+}
+
+// setInPools returns the change that gives a key its value in each pool of any fleet.
+func setInPools(key string, value func(*run.Pool) any) func(*sweep.Point) []keys.Assignment {
+	return func(point *sweep.Point) []keys.Assignment { return point.InPools(key, value) }
+}
+
+func withSpeedup(factor float64) func(*sweep.Point) []keys.Assignment {
+	return setInPools("latency.speedup", func(pool *run.Pool) any { return cmp.Or(pool.Latency.Speedup, 1) * factor })
+}
+
+// atSpeed returns the variant whose servers have a multiple of the predicted speed.
+func (s *Study) atSpeed(predicted *search.Selection, speedup float64, result **study.Fleet) *serverVariant {
+	return &serverVariant{
+		applies:    true,
+		selection:  predicted,
+		search:     predicted.Uses().Checks,
+		change:     withSpeedup(speedup),
+		sizeFactor: 1 / speedup / (1 + s.Margin),
+		limit:      search.UpTo(oversizeFactor * predicted.Space().Scope().MaxGPUs),
+		result:     result,
+	}
+}
+
+// sizeVariants sizes a fleet for forward passes that are faster and slower by the model error, and for a latency model
+// without its calibration. These sizes take the place of a confidence interval, since random variation is the smallest
+// of the answer's errors. With a margin, best is the fleet for slower passes, and one is sized for the predicted speed.
+func (s *Study) sizeVariants(
+	ctx context.Context, sel *search.Selection, best *search.Outcome, answer *Answer,
+) (findings metrics.Findings, err error) {
+	scope, predicted := sel.Space().Scope(), sel.AsPredicted()
+	sensitivity := &answer.Sensitivity
+
+	// The screen shows one other speed beside that for which the best fleet was sized.
+	shown := s.atSpeed(predicted, 1/sensitivity.Factor, &sensitivity.Slower)
+	if s.Margin > 0 {
+		shown = s.atSpeed(predicted, 1, &sensitivity.AsPredicted)
+		shown.limit = shown.limit.Below(best)
+		sensitivity.AsPredicted = answer.Best // unless a cheaper fleet passes
+		sensitivity.Slower = search.FleetOf(scope, best)
+	}
+
+	faster := s.atSpeed(predicted, sensitivity.Factor, &sensitivity.Faster)
+	faster.search = predicted.Uses().Hints
+	faster.applies = !s.skipsOffScreenRuns(answer)
+
+	uncalibrated := s.atSpeed(predicted, 1, &sensitivity.Uncalibrated)
+	uncalibrated.search = predicted.Uses().Hints
+	uncalibrated.change = setInPools("latency.calibration", func(*run.Pool) any { return `"off"` })
+	uncalibrated.applies = slices.ContainsFunc(best.Point.Plan.Pools, func(pool run.Pool) bool {
+		return pool.UsesRoofline() && !pool.Corrected() && pool.Latency.Calibration != "off"
+	})
+
+	variants := lists.Filter([]*serverVariant{faster, shown, uncalibrated}, func(v *serverVariant) bool { return v.applies })
+	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error {
+		return variants[i].size(ctx, best)
+	})
+
+	// The first screen does not show the fleet for faster servers. That fleet is still needed if it decides whether the
+	// screen warns of the calibration or of slower servers.
+	predictedGPUs := cmp.Or(sensitivity.AsPredicted, answer.Best).GPUs
+	fasterDecides := gpusOf(sensitivity.Uncalibrated) < predictedGPUs || sensitivity.Slower == nil
+	if err == nil && !faster.applies && fasterDecides {
+		err = faster.size(ctx, best)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	// The finding compares sizes on the best fleet's GPU type, so it comes before the other types are tried.
+	if uncalibrated.applies {
+		findings = calibrationFinding(answer)
+	}
+
+	err = shown.tryOtherGPUs(ctx, best)
+	if s.Margin == 0 && shown.outcome != nil {
+		sensitivity.SlowerChanges = realChanges(shown.outcome, best)
+	}
+	return findings, err
+}
+
+// realChanges is [search.Changes] without the router of a single rank, which has nothing to route.
+func realChanges(fleet, best *search.Outcome) map[string]string {
+	changes := search.Changes(fleet.Shape, best.Shape)
+	if slices.Equal(fleet.Counts, []int{1}) && fleet.Pools()[0].Engine.DPSize == 1 {
+		delete(changes, tunable.Router)
+	}
+	return changes
+}
+
+// usualSequences is the max_num_seqs that is tried for comparison if the user has set a lower one.
+const usualSequences = 256
+
+// checkSequenceCap warns if a cheaper fleet would do without the user's low max_num_seqs.
+func checkSequenceCap(
+	ctx context.Context, sel *search.Selection, best *search.Outcome,
+) (findings metrics.Findings, err error) {
+	scope := sel.Space().Scope()
+	sequences := best.Point.Plan.Pools[0].Engine.MaxNumSeqs
+	if sequences >= usualSequences || !scope.Base.Mentions(tunable.MaxNumSeqs) || scope.IsOwnAxis(tunable.MaxNumSeqs) {
+		return nil, nil
+	}
+
+	var uncapped *study.Fleet
+	variant := serverVariant{
+		selection:  sel,
+		search:     sel.Uses().Checks,
+		change:     setInPools(tunable.MaxNumSeqs, func(*run.Pool) any { return usualSequences }),
+		sizeFactor: 1,
+		limit:      search.UpTo(scope.MaxGPUs).Below(best),
+		result:     &uncapped,
+	}
+	err = variant.size(ctx, best)
+
+	if uncapped != nil {
+		findings.Add("sequence_cap",
+			"Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
+			human.Plural(sequences, "sequence"), usualSequences, human.Plural(int(uncapped.GPUs), "GPU"),
+			advice.On(tunable.MaxNumSeqs, "if you can raise it, add --also %s=%d,%d",
+				tunable.MaxNumSeqs, sequences, usualSequences).
+				To(usualSequences))
+	}
+	return findings, err
+}
