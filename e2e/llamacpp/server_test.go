@@ -45,11 +45,15 @@ func TestLlamaCpp(t *testing.T) {
 			t.Run("recorded ids are the generated ones", s.recordsIDs)
 			t.Run("turns are exact from a cold cache", s.replaysTurns)
 			t.Run("odd outputs are exact or refused", s.survivesOddOutputs)
+			if model == "smol" {
+				t.Run("chat completions alone", s.servesChatAlone)
+			}
 			if model == "tiny" {
 				t.Run("without a budget too", s.withoutBudget(t).survivesOddOutputs)
 				t.Run("tool calls get ids", s.recordsToolCalls)
 				t.Run("learnt outputs get no verdict", func(t *testing.T) { s.noticesLearning(t, folder) })
 				t.Run("generated traffic", s.servesGeneratedTraffic)
+				t.Run("a log reuses its answers", s.reusesAnswers)
 				t.Run("the guide", s.walksTheGuide)
 				t.Run("repeatability", s.repeatsTheExperiment)
 			}

@@ -10,7 +10,10 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/token"
@@ -232,4 +235,28 @@ func TestDecodedPromptsAreTheRecordedText(t *testing.T) {
 			t.Errorf("made up %v: %q has %d tokens, want %d", c.MadeUp, body.Prompt, len(again), len(c.Prompt))
 		}
 	}
+}
+
+func TestBlocksWithOneIDDoNotRepeatTheirTokens(t *testing.T) {
+	idsOf := func(s *token.Seq) []uint32 { return force.NewFiller(0).Append(nil, &trace.Node{Input: s}) }
+
+	blocks := idsOf(token.Blocks([]uint64{7, 7, 7}, 4, 12, 0))
+	continued := idsOf(token.Blocks([]uint64{7, 7}, 4, 5, 0).Extend(5, trace.BlockOutput(7, 7, 0)))
+
+	expect.Equal(t, "distinct ids", len(slices.Compact(slices.Sorted(slices.Values(blocks)))), 12)
+	expect.Equal(t, "the same run in two leaves", continued, blocks)
+}
+
+func TestAChatRequestKeepsOneWordAndItsLogprobs(t *testing.T) {
+	endpoint := dialect.OpenAI.Chat("max_completion_tokens")
+	endpoint.TemplateTokens = 30
+	mode, _ := force.Find(force.None)
+	mode = force.In(mode, force.Style{Endpoint: endpoint, Text: force.Spellings[0]})
+	sampling, err := force.ParseSampling([]byte(`{"logprobs":3}`))
+	expect.NoError(t, err)
+
+	body := gjson.ParseBytes(mode.Append(nil, &force.Call{Prompt: []uint32{1, 2, 3}, N: 5, Sampling: sampling}))
+
+	expect.Equal(t, "words", len(strings.Fields(body.Get("messages.0.content").Str)), 1)
+	expect.Equal(t, "fields", body.Get("[logprobs,top_logprobs,max_completion_tokens]").Raw, "[true,3,5]")
 }

@@ -1,0 +1,58 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/gateway"
+)
+
+// Each later turn of this log repeats the prompt before it, and 36 tokens of its answer.
+const conversationLog = "testdata/conversations.csv"
+
+// replayConversations returns the cached tokens of each call.
+func replayConversations(t *testing.T, serverURL string) map[string]int {
+	dir := filepath.Join(t.TempDir(), "measured")
+	target := gateway.Start(t, gateway.WithIDs, serverURL)
+	must(t, "replay", conversationLog, "--concurrency", "1", "--target", target, "--out", dir)
+	return cachedOf(readRun(t, dir))
+}
+
+func TestALogHasItsSimulatedCacheHitsOnVLLMWithoutForcing(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "simulated")
+	must(t, "simulate", file(t, "server.yaml", denseConfig), conversationLog, "--concurrency", "1", "--out", dir)
+
+	cached := replayConversations(t, start(t, DenseV1).URL)
+
+	expect.Equal(t, "cached tokens", cached, simulated(t, filepath.Join(dir, "per_request.csv")))
+	expect.Equal(t, "sorted hits", slices.Sorted(maps.Values(cached)), []int{0, 0, 64, 96, 128})
+}
+
+func TestALogReusesItsAnswersOnSGLang(t *testing.T) {
+	cached := replayConversations(t, start(t, SGLang).URL)
+
+	// SGLang caches single tokens, of which a few more may match by chance.
+	var cachedBlocks []int
+	for _, tokens := range slices.Sorted(maps.Values(cached)) {
+		cachedBlocks = append(cachedBlocks, tokens/16)
+	}
+	expect.Equal(t, "sorted hits, in blocks of 16", cachedBlocks, []int{0, 0, 4, 6, 8})
+}
+
+func TestVLLMIsLoadedThroughChatCompletionsAlone(t *testing.T) {
+	target := gateway.Start(t, gateway.ChatOnly, start(t, DenseV1).URL)
+
+	replay := must(t, "replay", "--input", "150", "--output", "8", "--concurrency", "2", "--limit", "4",
+		"--target", target, "--model", "tiny", "--json")
+
+	run := gjson.Get(replay.stdout, "repetitions.0")
+	counts := run.Get("[fidelity.calls_faithful,fidelity.text_prompts.tokens_counted,summary.total_output_tokens]")
+	expect.Equal(t, "matching calls, input and output tokens", counts.Raw, "[4,600,32]")
+}

@@ -1,0 +1,84 @@
+package live_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/live/force"
+)
+
+func TestAServerWithoutCompletionsGetsChatMessages(t *testing.T) {
+	for _, c := range []struct {
+		status        int
+		refusedFields []string
+		wantMode      string
+	}{
+		{status: http.StatusBadRequest, wantMode: force.Text},
+		{status: http.StatusForbidden, refusedFields: []string{"max_tokens"}, wantMode: force.Text},
+		{status: http.StatusNotFound, refusedFields: []string{"max_tokens", "ignore_eos", "cache_salt"}, wantMode: force.None},
+		{status: http.StatusMethodNotAllowed, refusedFields: []string{"ignore_eos"}, wantMode: force.None},
+		{status: http.StatusNotImplemented, refusedFields: []string{"min_tokens"}, wantMode: force.Text},
+	} {
+		t.Run(fmt.Sprint(c.status), func(t *testing.T) {
+			server := &scriptedServer{
+				statusByPath:   map[string]int{"/v1/completions": c.status, "/v1/models": c.status},
+				refusedFields:  c.refusedFields,
+				templateTokens: 30,
+			}
+
+			run := scriptedReplay{edit: func(s *live.Settings) { s.Model = "tiny" }}.run(t, server)
+
+			expect.Equal(t, "mode", run.Info.Live.Force, c.wantMode)
+			expect.Equal(t, "prompt tokens", server.promptTokens(), conversationPrompts)
+			expect.Equal(t, "cached tokens of later turns", server.cachedTokens()[1:], hitsWithoutAnswers[1:])
+			expect.Equal(t, "output tokens", run.Summary.OutputTokens, 180)
+			expect.Near(t, "time to the first token of reasoning", run.Summary.TTFT.Mean, 10)
+			expect.Says(t, "findings", run.Summary.Findings, "one user message, less 30 tokens")
+			expect.Equal(t, "reuse_differs", run.Summary.Findings.Has("reuse_differs"), true)
+		})
+	}
+}
+
+func TestFailingCompletionsAreNotReplacedByChat(t *testing.T) {
+	for _, status := range []int{http.StatusUnauthorized, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		_, err := scriptedReplay{}.try(t, &scriptedServer{statusByPath: map[string]int{"/v1/completions": status}})
+
+		expect.Says(t, status, err, "fails even a trial call")
+	}
+}
+
+func TestErrorsWithoutAListOfModelsNameTheirCause(t *testing.T) {
+	for _, c := range []struct {
+		status      int
+		model, want string
+	}{
+		{status: http.StatusNotFound, want: "name one with --model"},
+		{status: http.StatusUnauthorized, model: "tiny", want: "needs a valid API key"},
+		{status: http.StatusForbidden, model: "tiny", want: "needs a valid API key"},
+		{status: http.StatusServiceUnavailable, model: "tiny", want: "once the server is ready"},
+	} {
+		server := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(c.status) })
+
+		_, err := scriptedReplay{edit: func(s *live.Settings) { s.Model = c.model }}.try(t, server)
+
+		expect.Says(t, c.status, err, c.want)
+	}
+}
+
+// With the template, 64 letters take 59 tokens, and 64 words take 94.
+func TestATemplateDoesNotDecideBetweenWordsAndLetters(t *testing.T) {
+	server := &scriptedServer{refusesIDs: true, templateTokens: 30}
+
+	scriptedReplay{}.run(t, server)
+
+	expect.Equal(t, "prompt tokens", server.promptTokens(), []int{70, 150, 230})
+}
+
+func TestTheContextMayBeCalledContextWindow(t *testing.T) {
+	run := scriptedReplay{}.run(t, &scriptedServer{})
+
+	expect.Equal(t, "context", run.Info.Live.Targets[0].MaxModelLen, 4000)
+}

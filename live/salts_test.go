@@ -1,0 +1,100 @@
+package live_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+func TestMadeUpPromptsStartColdOnAServerThatIgnoresSalts(t *testing.T) {
+	server := &scriptedServer{returnsIDs: true}
+	scriptedReplay{}.run(t, server)
+	again := func(s *live.Settings) {
+		s.Run = "again"
+		s.WarmupTasks = 3
+		s.Repetitions = 2
+	}
+
+	run := scriptedReplay{edit: again}.run(t, server)
+
+	expect.Equal(t, "cached tokens of four passes", server.cachedTokens(), slices.Repeat(hitsWithAnswers, 4))
+	expect.Equal(t, "salt_unsupported", run.Summary.Findings.Has("salt_unsupported"), false)
+}
+
+func TestRecordedIDsAndUnsaltedPromptsAreTheSameInEachRepetition(t *testing.T) {
+	for trace, scope := range map[string]string{"sampled.jsonl": live.Auto, "conversation.csv": live.SaltNone} {
+		server := &scriptedServer{returnsIDs: true}
+		twice := func(s *live.Settings) { s.Repetitions, s.CacheSalt = 2, scope }
+
+		scriptedReplay{trace: trace, edit: twice}.run(t, server)
+
+		repeated := server.calls[len(server.calls)/2]
+		expect.Equal(t, trace+": cached tokens", repeated.cachedTokens, len(repeated.prompt))
+	}
+}
+
+func TestSidesWithTheirOwnCachesGetTheSameIDs(t *testing.T) {
+	for _, hidesHits := range []bool{false, true} {
+		base := &scriptedServer{returnsIDs: true, hidesHits: hidesHits}
+		other := &scriptedServer{returnsIDs: true, hidesHits: hidesHits}
+
+		scriptedReplay{}.run(t, base, other)
+
+		expect.Equal(t, "first prompt", other.calls[0].prompt, base.calls[0].prompt)
+	}
+}
+
+func TestSidesThatShareACacheDoNotHitEachOther(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		server *scriptedServer
+		edit   func(*live.Settings)
+	}{
+		{name: "a trial shows it", server: &scriptedServer{returnsIDs: true}},
+		{
+			name:   "one address",
+			server: &scriptedServer{returnsIDs: true, hidesHits: true},
+			edit:   func(s *live.Settings) { s.Targets = []string{"http://side0"} },
+		},
+		{
+			name:   "neither hits nor salts",
+			server: &scriptedServer{returnsIDs: true, hidesHits: true, refusedFields: []string{"cache_salt"}},
+		},
+	} {
+		scriptedReplay{edit: c.edit}.run(t, c.server, c.server)
+
+		expect.Equal(t, c.name, c.server.cachedTokens(), slices.Repeat(hitsWithAnswers, 2))
+	}
+}
+
+func TestAFolderResumesWithThePromptsOfItsVersion(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "run")
+	resume := func(repetitions int) *scriptedServer {
+		server := &scriptedServer{returnsIDs: true, hidesHits: true}
+		scriptedReplay{
+			edit:    func(s *live.Settings) { s.Repetitions = repetitions },
+			options: live.Options{Out: dir, Resume: true},
+		}.run(t, server)
+		return server
+	}
+	resume(2)
+	expect.Equal(t, "hits in a new folder", resume(3).cachedTokens(), hitsWithAnswers)
+
+	infoPath := filepath.Join(rundir.RepetitionDir(dir, 1), rundir.InfoFile)
+	info, err := os.ReadFile(infoPath)
+	expect.NoError(t, err)
+	expect.NoError(t, os.WriteFile(infoPath, regexp.MustCompile(`"prompt_salt": *"run",`).ReplaceAll(info, nil), 0o666))
+	server := resume(4)
+
+	first := server.calls[0]
+	expect.Equal(t, "hits in a folder of 0.11.0", server.cachedTokens(), hitsWithoutAnswers)
+	expect.Equal(t, "ids as 0.11.0 sends them", first.prompt[:3], []string{"22649", "22805", "24299"})
+	expect.Equal(t, "the second block", first.prompt[16:32], first.prompt[:16])
+	expect.Equal(t, "the salt is sent", first.body.Get("cache_salt").Exists(), true)
+}
