@@ -53,6 +53,11 @@ func TestVLLMIsLoadedThroughChatCompletionsAlone(t *testing.T) {
 		"--target", target, "--model", "tiny", "--json")
 
 	run := gjson.Get(replay.stdout, "repetitions.0")
-	counts := run.Get("[fidelity.calls_faithful,fidelity.text_prompts.tokens_counted,summary.total_output_tokens]")
-	expect.Equal(t, "matching calls, input and output tokens", counts.Raw, "[4,600,32]")
+	counts := run.Get("[fidelity.calls_faithful,summary.total_output_tokens]")
+	expect.Equal(t, "matching calls and output tokens", counts.Raw, "[4,32]")
+
+	// This tokenizer joins a few of the made-up letters. With the template on top, the prompts would be too long.
+	if counted := run.Get("fidelity.text_prompts.tokens_counted").Int(); counted < 520 || counted > 600 {
+		t.Errorf("%d prompt tokens, want 600 or a little fewer", counted)
+	}
 }

@@ -1,9 +1,12 @@
 package live_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"testing"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
@@ -31,11 +34,14 @@ func TestAServerWithoutCompletionsGetsChatMessages(t *testing.T) {
 
 			run := scriptedReplay{edit: func(s *live.Settings) { s.Model = "tiny" }}.run(t, server)
 
+			summary, err := json.Marshal(run.Summary)
+			expect.NoError(t, err)
 			expect.Equal(t, "mode", run.Info.Live.Force, c.wantMode)
 			expect.Equal(t, "prompt tokens", server.promptTokens(), conversationPrompts)
 			expect.Equal(t, "cached tokens of later turns", server.cachedTokens()[1:], hitsWithoutAnswers[1:])
 			expect.Equal(t, "output tokens", run.Summary.OutputTokens, 180)
-			expect.Near(t, "time to the first token of reasoning", run.Summary.TTFT.Mean, 10)
+			ttftMs := gjson.GetBytes(summary, "mean_ttft_ms").Num
+			expect.Near(t, "time to the first token of reasoning", ttftMs, 10)
 			expect.Says(t, "findings", run.Summary.Findings, "one user message, less 30 tokens")
 			expect.Equal(t, "reuse_differs", run.Summary.Findings.Has("reuse_differs"), true)
 		})
@@ -72,9 +78,10 @@ func TestErrorsWithoutAListOfModelsNameTheirCause(t *testing.T) {
 func TestATemplateDoesNotDecideBetweenWordsAndLetters(t *testing.T) {
 	server := &scriptedServer{refusesIDs: true, templateTokens: 30}
 
-	scriptedReplay{}.run(t, server)
+	run := scriptedReplay{}.run(t, server)
 
 	expect.Equal(t, "prompt tokens", server.promptTokens(), []int{70, 150, 230})
+	expect.Says(t, "findings", run.Summary.Findings, "adds a template of 30 tokens")
 }
 
 func TestTheContextMayBeCalledContextWindow(t *testing.T) {

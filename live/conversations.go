@@ -70,7 +70,7 @@ func (sides Sides) alignAnswers(ctx context.Context) error {
 		r.reusesAnswers = obstacle == ""
 		if obstacle != "" {
 			r.addFinding(reuseDiffers,
-				"Answers are not reused, because %s, so each turn computes the previous output again, unlike in a simulation; replay on a server that returns token ids.",
+				"Answers are not reused, because %s, so each turn computes the previous output again, unlike in a simulation; replay on a server whose /v1/completions returns token ids.",
 				obstacle)
 		}
 	}

@@ -71,7 +71,7 @@ func TestConversationsGoOnWithTheServersAnswers(t *testing.T) {
 }
 
 func TestOnlyMadeUpConversationsChangeToText(t *testing.T) {
-	for trace, repeatsOutputs := range map[string]bool{"agents.jsonl": true, "blocks.jsonl": false} {
+	for trace, repeatsOutputs := range map[string]bool{"agents.jsonl": true, "dropped-answers.csv": false} {
 		run := scriptedReplay{trace: trace}.run(t, &scriptedServer{})
 
 		expect.Equal(t, trace+": mode", run.Info.Live.Force, force.Length)

@@ -42,7 +42,7 @@ type payload struct {
 	call        *force.Call
 	expertTable *experts.Table // experts to force, or nil
 	prefixes    []prefixHash   // hashes with which to detect a warm cache (warm_cache.go)
-	bodies      [][]byte       // request body of each target; targets with the same mode share one
+	bodies      [][]byte       // of each target, unless answers are reused; targets with the same mode share one
 	err         error
 }
 
@@ -73,7 +73,7 @@ func (e *bodyEncoder) begin(ref nodeRef) *payload {
 		e.cpuSlots <- struct{}{}
 		defer func() { <-e.cpuSlots; close(p.ready) }()
 		p.err = e.build(ref, p)
-		if p.err == nil {
+		if p.err == nil && p.call.Encoded == nil {
 			p.encode()
 		}
 	})
@@ -97,13 +97,14 @@ func encodeBody(m force.Mode, call *force.Call) []byte {
 	return m.Append(make([]byte, 0, size), call)
 }
 
-// bodyFor returns the body for a target, with earlier answers in its prompt. Both are encoded already.
+// bodyFor returns the body for a target. If answers are reused, it joins the prompt and the earlier answers, which are
+// all encoded already.
 func (p *payload) bodyFor(target int32, earlierAnswers []promptjson.Replacement) []byte {
-	if earlierAnswers == nil {
+	if p.call.Encoded == nil {
 		return p.bodies[target]
 	}
 	call := *p.call
-	call.Encoded = new(call.Encoded.Replace(earlierAnswers))
+	call.Encoded = &promptjson.Prompt{Tokens: call.Encoded.Tokens, Replacements: earlierAnswers}
 	return encodeBody(p.modes[target], &call)
 }
 

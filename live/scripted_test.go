@@ -62,7 +62,7 @@ func (s *scriptedServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	default:
 		call, output := s.generate(body, requestID == "")
-		s.stream(w, call, output)
+		s.stream(w, r, call, output)
 	}
 }
 
@@ -87,6 +87,8 @@ func (s *scriptedServer) generate(body gjson.Result, isProbe bool) (call scripte
 	for _, context := range s.contexts {
 		call.cachedTokens = max(call.cachedTokens, lists.CommonPrefixLen(context, call.prompt))
 	}
+	call.cachedTokens -= call.cachedTokens % 4 // whole blocks, which do not match by chance
+
 	for i := range int(body.Get("max_tokens").Int() + body.Get("max_completion_tokens").Int()) {
 		output = append(output, fmt.Sprint(100*len(s.contexts)+i))
 	}
@@ -99,7 +101,7 @@ func (s *scriptedServer) generate(body gjson.Result, isProbe bool) (call scripte
 }
 
 // stream begins a chat with an empty delta, and sends the first half of its output as reasoning.
-func (s *scriptedServer) stream(w http.ResponseWriter, call scriptedCall, output []string) {
+func (s *scriptedServer) stream(w http.ResponseWriter, r *http.Request, call scriptedCall, output []string) {
 	type object = map[string]any
 	w.Header().Set("Content-Type", "text/event-stream")
 	send := func(choice, usage object) {
@@ -113,7 +115,12 @@ func (s *scriptedServer) stream(w http.ResponseWriter, call scriptedCall, output
 		send(object{"delta": object{"role": "assistant", "content": "", "tool_calls": []int{}}}, nil)
 	}
 	for i, word := range output {
-		time.Sleep(10 * time.Millisecond)
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-r.Context().Done():
+			return
+		}
+
 		switch {
 		case isChat && i < len(output)/2:
 			send(object{"delta": object{"reasoning": " " + word}}, nil)

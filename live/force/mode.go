@@ -58,7 +58,7 @@ type Call struct {
 	// experts that it used, even if Routes forces none.
 	MadeUp, Experts bool
 	// Encoded, if set, is sent in place of Prompt. It comes from [Style.EncodePrompt].
-	Encoded *promptjson.Tokens
+	Encoded *promptjson.Prompt
 }
 
 // Most returns the maximum number of output tokens of a call. That is the recorded output length, or, if m forces

@@ -48,9 +48,10 @@ func Decoded(m *tokenize.Model) *Spelling {
 
 // EncodePrompt encodes a call's prompt as ids or as text. A chat message leaves room for the template by losing its
 // last tokens, because its first ones decide which prompts share a prefix.
-func (s Style) EncodePrompt(c *Call) *promptjson.Tokens {
+func (s Style) EncodePrompt(c *Call) *promptjson.Prompt {
 	numTokens := max(len(c.Prompt)-s.Endpoint.TemplateTokens, min(1, len(c.Prompt)))
-	tokens := promptjson.New(numTokens)
+	var tokens promptjson.Tokens
+	tokens.Grow(numTokens)
 
 	var piece []byte
 	for _, id := range c.Prompt[:numTokens] {
@@ -64,5 +65,5 @@ func (s Style) EncodePrompt(c *Call) *promptjson.Tokens {
 			tokens.AddText(spelling.words[mix64(uint64(id))%uint64(len(spelling.words))])
 		}
 	}
-	return &tokens
+	return &promptjson.Prompt{Tokens: tokens}
 }

@@ -85,6 +85,8 @@ type Way struct {
 	IDs     bool // responses include output token ids
 	Experts bool // responses include routed experts
 	Repeats bool // every chunk repeats the output so far
+	// TemplateTokens is what the server adds to a prompt that is sent as text; 0 if its counts do not tell.
+	TemplateTokens int
 
 	status    int  // of the failure; 0 if there is none
 	isSkipped bool // the mode is only probed on request; its advice is shown only if a replay could use it

@@ -33,8 +33,9 @@ type Prober struct {
 	Workers []*Capabilities
 	// Exact says that the user demands every token. Only then does llama.cpp get a grammar.
 	Exact bool
-	// IgnoresTemplate chooses the spelling of text as version 0.11.0 did, as if the server added no tokens to a prompt.
-	IgnoresTemplate bool
+	// ResumesOldRun ignores what version 0.11.0 could not detect, and what would change the prompts of its runs: the
+	// tokens of a template, and context_window.
+	ResumesOldRun bool
 }
 
 // Ask probes the server. It fails if the server or the model is missing, but not if a forcing
@@ -192,7 +193,10 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 	c.Model = entry.ID
 	c.Root, _ = entry.Root.(string)
 	c.Dialect = dialect.OwnedBy(entry.Owner)
-	about.Context = cmp.Or(entry.MaxModelLen, max(0, int(gjson.ParseBytes(entry.ContextWindow).Int())))
+	about.Context = entry.MaxModelLen
+	if about.Context == 0 && !p.ResumesOldRun {
+		about.Context = max(0, int(gjson.ParseBytes(entry.ContextWindow).Int()))
+	}
 	c.Dialect.Describe(gjson.ParseBytes(entry.Meta), &about)
 	return about, nil
 }

@@ -78,6 +78,7 @@ func (p *Prober) tryTextOn(ctx context.Context, c *Capabilities, e *dialect.Endp
 	if !forced.Works {
 		free = p.trySpellings(ctx, c, free.Mode)
 		forced.Mode = force.In(forced.Mode, force.StyleOf(free.Mode))
+		forced.TemplateTokens = free.TemplateTokens
 	}
 	return forced, free
 }
@@ -86,22 +87,19 @@ func (p *Prober) tryTextOn(ctx context.Context, c *Capabilities, e *dialect.Endp
 func (p *Prober) trySpellings(ctx context.Context, c *Capabilities, m force.Mode) (best Way) {
 	style := force.StyleOf(m)
 	minDistance := math.Inf(1)
-	templateTokens := 0
 
 	for _, style.Text = range force.Spellings {
 		w, answer := p.tryMode(ctx, c, force.In(m, style))
 		distance := math.MaxFloat64 // relative distance from one token for each id
-		addedTokens := 0
 		if w.Works && answer.Usage != nil {
-			addedTokens = p.measureTemplate(ctx, c, w.Mode, answer.Usage)
-			spelledTokens := int(answer.Usage.PromptTokens) - addedTokens
+			w.TemplateTokens = p.measureTemplate(ctx, c, w.Mode, answer.Usage)
+			spelledTokens := int(answer.Usage.PromptTokens) - w.TemplateTokens
 			distance = math.Abs(math.Log(float64(spelledTokens) / textTrialTokens))
 		}
 
 		if best.Mode == nil || (w.Works && distance < minDistance) {
 			best = w
 			minDistance = distance
-			templateTokens = addedTokens
 			style = force.StyleOf(w.Mode)
 		}
 		if !w.Works || distance < 0.1 { // within about 10 % is close enough
@@ -110,7 +108,7 @@ func (p *Prober) trySpellings(ctx context.Context, c *Capabilities, m force.Mode
 	}
 
 	if style.Endpoint.IsChat() { // each server has a chat endpoint of its own
-		style.Endpoint.TemplateTokens = templateTokens
+		style.Endpoint.TemplateTokens = best.TemplateTokens
 	}
 	return best
 }
@@ -118,7 +116,7 @@ func (p *Prober) trySpellings(ctx context.Context, c *Capabilities, m force.Mode
 // measureTemplate returns the tokens that a server adds to every text, or 0 if its counts do not tell. It sends the
 // text of a trial twice in one prompt, which doubles all tokens but those.
 func (p *Prober) measureTemplate(ctx context.Context, c *Capabilities, m force.Mode, single *wire.Usage) int {
-	if p.IgnoresTemplate {
+	if p.ResumesOldRun {
 		return 0
 	}
 

@@ -72,6 +72,8 @@ func (a *Answer) addIDs(ids []int32, numTokens int) {
 	if omitted := slices.IndexFunc(ids, func(id int32) bool { return id < 0 }); omitted >= 0 {
 		ids = ids[:omitted]
 	}
+
+	a.tokens.Grow(len(ids))
 	for _, id := range ids {
 		a.tokens.AddID(uint32(id))
 	}
@@ -80,6 +82,7 @@ func (a *Answer) addIDs(ids []int32, numTokens int) {
 
 // addTexts adds the text of numTokens tokens. Unless each chunk was one token, the tokens get equal parts of the text.
 func (a *Answer) addTexts(chunks []string, numTokens int) {
+	a.tokens.Grow(len(chunks))
 	if len(chunks) == numTokens {
 		for _, text := range chunks {
 			a.tokens.AddText(text)

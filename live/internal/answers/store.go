@@ -154,7 +154,6 @@ func (s *Store) Take(quotes []Quote) (replacements []promptjson.Replacement) {
 // End completes an answer, of which the server has written totalTokens.
 func (s *Store) End(answer *Answer, totalTokens int) {
 	answer.encodeArrivals(totalTokens)
-	answer.tokens = answer.tokens.Compact()
 	if answer.recency != nil {
 		s.byRecency.MoveToBack(answer.recency)
 		s.countMemory(answer)

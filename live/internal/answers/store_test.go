@@ -34,9 +34,9 @@ func sent(s *Store, salt string, prompt *token.Seq) string {
 
 	quotes, _ := s.Release(salt, &trace.Node{Input: prompt})
 	if s.asText {
-		return string(dots.Replace(s.Take(quotes)).AppendString(nil))
+		return string(promptjson.Prompt{Tokens: dots, Replacements: s.Take(quotes)}.AppendString(nil))
 	}
-	return string(zeros.Replace(s.Take(quotes)).AppendList(nil))
+	return string(promptjson.Prompt{Tokens: zeros, Replacements: s.Take(quotes)}.AppendList(nil))
 }
 
 func TestAnswersAreFoundByContent(t *testing.T) {
@@ -144,4 +144,14 @@ func TestTheLeastRecentlyUsedAnswerIsDroppedAndMissedOnce(t *testing.T) {
 		expect.Equal(t, "the unused answer", sent(store, "", ids(2, 9)), "[0,0]")
 		expect.Equal(t, "missed answers", store.NumDropped, 1)
 	}
+}
+
+func TestASharedPrefixMissesNoDroppedAnswer(t *testing.T) {
+	store := NewStore(false, 0)
+	complete(store, token.Blocks([]uint64{1, 2}, 2, 4, 0), trace.BlockOutput(2, 2, 0), 11, 12)
+
+	sent(store, "", token.Blocks([]uint64{1, 3, 3}, 2, 6, 0))
+	sent(store, "", token.Blocks([]uint64{1, 2, 4}, 2, 6, 0))
+
+	expect.Equal(t, "missed answers", store.NumDropped, 0)
 }

@@ -16,10 +16,11 @@ type Tokens struct {
 	widths  []uint16 // bytes of each token
 }
 
-// New returns an empty list with room for about numTokens tokens.
-func New(numTokens int) Tokens {
-	const bytesPerToken = 7
-	return Tokens{encoded: make([]byte, 0, bytesPerToken*numTokens), widths: make([]uint16, 0, numTokens)}
+// Grow makes room for about numTokens further tokens.
+func (t *Tokens) Grow(numTokens int) {
+	const bytesPerToken = 6
+	t.encoded = slices.Grow(t.encoded, bytesPerToken*numTokens)
+	t.widths = slices.Grow(t.widths, numTokens)
 }
 
 // Len returns the number of tokens.
@@ -27,11 +28,6 @@ func (t Tokens) Len() int { return len(t.widths) }
 
 // MemoryBytes returns the size of the list's buffers.
 func (t Tokens) MemoryBytes() int { return cap(t.encoded) + 2*cap(t.widths) }
-
-// Compact returns a copy without spare room.
-func (t Tokens) Compact() Tokens {
-	return Tokens{encoded: slices.Clone(t.encoded), widths: slices.Clone(t.widths)}
-}
 
 // AddID adds a token id.
 func (t *Tokens) AddID(id uint32) {
@@ -67,51 +63,47 @@ type Replacement struct {
 	Source        Tokens
 }
 
-// Replace returns a copy of t with the replacements, which must be in order and must not overlap.
-func (t Tokens) Replace(replacements []Replacement) Tokens {
-	result := New(t.Len())
-	rest := t
-	for _, r := range replacements {
-		result.add(rest.cutFirst(r.Start - result.Len()))
-		result.add(r.Source.cutFirst(r.Length))
+// Prompt is a list of tokens with replacements, which must be in order and must not overlap.
+type Prompt struct {
+	Tokens
+	Replacements []Replacement
+}
+
+// AppendList appends ids as a JSON list.
+func (p Prompt) AppendList(dst []byte) []byte {
+	dst = p.appendTokens(append(dst, '['))
+	return append(bytes.TrimSuffix(dst, []byte(",")), ']')
+}
+
+// AppendString appends pieces of text as a JSON string. Each byte of an incomplete character becomes U+FFFD.
+func (p Prompt) AppendString(dst []byte) []byte {
+	start := len(dst)
+	dst = p.appendTokens(append(dst, '"'))
+	if text := dst[start:]; !utf8.Valid(text) {
+		dst = append(dst[:start], string(bytes.Runes(text))...)
+	}
+	return append(dst, '"')
+}
+
+func (p Prompt) appendTokens(dst []byte) []byte {
+	rest := p.Tokens
+	for _, r := range p.Replacements {
+		position := p.Len() - rest.Len()
+		dst = append(dst, rest.cutFirst(r.Start-position)...)
+		dst = append(dst, r.Source.cutFirst(r.Length)...)
 		rest.cutFirst(r.Length)
 	}
-	result.add(rest)
-	return result
+	return append(dst, rest.encoded...)
 }
 
-func (t *Tokens) add(more Tokens) {
-	t.encoded = append(t.encoded, more.encoded...)
-	t.widths = append(t.widths, more.widths...)
-}
-
-// cutFirst removes the first n tokens, and returns them.
-func (t *Tokens) cutFirst(n int) Tokens {
+// cutFirst removes the first n tokens, and returns their bytes.
+func (t *Tokens) cutFirst(n int) []byte {
 	numBytes := 0
 	for _, width := range t.widths[:n] {
 		numBytes += int(width)
 	}
 
-	first := Tokens{encoded: t.encoded[:numBytes], widths: t.widths[:n]}
+	first := t.encoded[:numBytes]
 	t.encoded, t.widths = t.encoded[numBytes:], t.widths[n:]
 	return first
-}
-
-// AppendList appends ids as a JSON list.
-func (t Tokens) AppendList(dst []byte) []byte {
-	dst = append(dst, '[')
-	dst = append(dst, bytes.TrimSuffix(t.encoded, []byte(","))...)
-	return append(dst, ']')
-}
-
-// AppendString appends pieces of text as a JSON string. Each byte of an incomplete character becomes U+FFFD.
-func (t Tokens) AppendString(dst []byte) []byte {
-	text := t.encoded
-	if !utf8.Valid(text) {
-		text = []byte(string(bytes.Runes(text)))
-	}
-
-	dst = append(dst, '"')
-	dst = append(dst, text...)
-	return append(dst, '"')
 }

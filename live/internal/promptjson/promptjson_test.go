@@ -30,7 +30,7 @@ func TestReplacingBytesEqualsReplacingIDs(t *testing.T) {
 			end = start + copy(want[start:], answer[:length])
 		}
 
-		list := encodeIDs(prompt).Replace(replacements).AppendList(nil)
+		list := Prompt{Tokens: encodeIDs(prompt), Replacements: replacements}.AppendList(nil)
 
 		var got []uint32
 		if err := json.Unmarshal(list, &got); err != nil || !slices.Equal(got, want) {
@@ -50,7 +50,7 @@ func FuzzTextIsEncodedAsByEncodingJSON(f *testing.F) {
 		expect.NoError(t, err)
 
 		var got, want string
-		expect.NoError(t, json.Unmarshal(tokens.AppendString(nil), &got))
+		expect.NoError(t, json.Unmarshal(Prompt{Tokens: tokens}.AppendString(nil), &got))
 		expect.NoError(t, json.Unmarshal(reference, &want))
 		expect.Equal(t, "text", got, want)
 	})
