@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/lists"
@@ -35,7 +36,7 @@ func (c *Config) extendServerCommand(flags []engineFlag) error {
 	extended := original
 	for _, flag := range flags {
 		var err error
-		extended, err = extended.Extended(flag.args()...)
+		extended, err = extended.Extended(flag.args(c.Engine.Backend)...)
 		if err != nil {
 			return flag.refusal(usererr.Of(err))
 		}
@@ -77,9 +78,11 @@ func (c *Config) extendServerCommand(flags []engineFlag) error {
 func (b *Base) FleetToLaunch() *fleetcmd.Fleet { return cmp.Or(b.Fleet(), b.config.engineFlags.fleet) }
 
 // args returns the flag as its engine takes it.
-func (f engineFlag) args() []string {
+func (f engineFlag) args(engine string) []string {
 	flag := "--" + f.Name
 	switch {
+	case f.Key == tunable.Weights && strings.EqualFold(f.value, "none"): // each engine has its own word for that
+		return []string{flag, cmp.Or(textIf(engine == "sglang", "unquant"), "None")}
 	case f.Kind != tunable.Switch:
 		return []string{flag, f.value}
 	case f.value == "true":

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/text/shell"
+	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
 // isOtherToolsFlag reports whether a flag is an alias, or a flag of an engine or a benchmark.
@@ -234,4 +235,20 @@ func TestAnAliasOfAnAddressSetsItsFlag(t *testing.T) {
 		expect.Equal(t, c.line, cmd.Flag(c.flag).Value.String(), c.want)
 		expect.Equal(t, c.line, cmd.Flag(c.flag).Changed, true)
 	}
+}
+
+func TestAnyTwoGPUsAreAList(t *testing.T) {
+	slow.Skip(t)
+	row := tunable.FlagNamed("gpu")
+	names := []string{"h100", "a100", "a100-40gb", "4090"}
+	for _, gpu := range hardware.All() {
+		names = append(names, gpu.Name)
+	}
+
+	for _, first := range names {
+		for _, second := range names {
+			expect.Equal(t, first+","+second, isList(row, first+","+second), true)
+		}
+	}
+	expect.Equal(t, "one name with a comma", isList(row, "A100, 40GB"), false)
 }

@@ -75,6 +75,7 @@ var commandRemedies = []struct{ command, theirs, remedy string }{
 		"Use --instances MIN..MAX, such as --instances 1..8."},
 	{"recommend", "max-replicas max-instances", "Use --max-gpus N, which counts the GPUs of all instances."},
 	{"recommend", disaggregationFlags, "Remove it: the search tries prefill and decode pools anyway, and --thorough also sizes them if they cost more."},
+	{"serve", "served-model-name", "Give it with the model inside --server-command: 'vllm serve MODEL --served-model-name NAME'"},
 	{"compare", "base baseline new candidate against", "Name the runs without flags: reprise compare BASE NEW"},
 	{"compare", "format out output o", "Choose --md, --csv or --json, and add > FILE to save the output."},
 	{"report", "output output-file o", "Use --html FILE for a page, --svg FILE for a plot, or --out FILE for tables."},
@@ -151,6 +152,9 @@ func keyRemedy(cmd *cobra.Command, name string) string {
 	if key != "" && cmd.Name() == "init" {
 		return fmt.Sprintf("Remove it, and then set %s in the reprise.yaml that init writes.", key)
 	}
+	if key != "" && cmd.Name() == "compare" {
+		return "Here, name finished runs. To compare setups, give reprise sweep a list, such as --engine vllm,sglang."
+	}
 	if key != "" && cmd.Name() == "ui" {
 		return "Remove it, and choose the setup on the page."
 	}
@@ -163,7 +167,9 @@ func keyRemedy(cmd *cobra.Command, name string) string {
 			return "Use --set " + row.assignment + "."
 		}
 	}
-	if engine := servercmd.EngineWithFlag(name); engine != "" {
+	if engine, isHarmless := servercmd.EngineWithFlag(name); isHarmless {
+		return fmt.Sprintf("Remove it, since this flag of %s changes no prediction, or give it inside --server-command.", engine)
+	} else if engine != "" {
 		return fmt.Sprintf("Give it inside --server-command, as in --server-command '%s serve --%s ...'", engine, name)
 	}
 	if key != "" {

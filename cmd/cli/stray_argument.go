@@ -45,6 +45,10 @@ func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) e
 	}
 
 	args := cmd.Flags().Args()
+	if i := slices.Index(args, "serve"); i > 0 && serverProgram.MatchString(args[i-1]) && lacksFlag(cmd, "server-command") {
+		return usererr.New("a server's command cannot stand among the arguments").
+			Remedy("Give all of it in quotes: --server-command '%s serve ...'", args[i-1])
+	}
 	if surplus, ok := errors.AsType[surplusArgumentError](err); ok {
 		return explainSurplusArgument(cmd, commandLine, string(surplus), err)
 	}
@@ -53,7 +57,17 @@ func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) e
 		return explainMissingArgument(cmd, commandLine, missing.Path, err)
 	}
 
-	if flag := soleProblem(err).Flag; flag == "--model" || flag == "--gpu" {
+	// A command may miss its model or GPU before it has tried to open that name as a file.
+	flag := soleProblem(err).Flag
+	_, isIncomplete := errors.AsType[completableError](err)
+	isAboutHardware := flag == "--model" || flag == "--gpu"
+	for _, arg := range args {
+		if (isIncomplete || isAboutHardware) && !pathExists(arg) && (namesModel(arg) || namesGPU(arg)) && asFlag(cmd, arg) != "" {
+			return usererr.New("%s is not a file", arg).Remedy("%s", guessByForm(cmd, commandLine, arg))
+		}
+	}
+
+	if isAboutHardware && slices.Contains(commandLine, flag) {
 		if name := unquotedName(commandLine, flag); name != "" {
 			return withRemedy(err, "Put a name with spaces in quotes: %s %s", flag, shell.Quote(name))
 		}

@@ -71,11 +71,14 @@ func isList(row tunable.Flag, text string) bool {
 	return true
 }
 
-// isOneGPU reports whether a text is the name of a GPU as a whole, such as "A100, 40GB".
+// isOneGPU reports whether a text names a GPU as a whole but not in each of its parts, as "A100, 40GB" does.
 func isOneGPU(text string) bool {
-	name, _ := deploy.CutGPUCount(text)
-	_, err := predict.GPU(name)
-	return err == nil
+	isUnknown := func(text string) bool {
+		name, _ := deploy.CutGPUCount(strings.TrimSpace(text))
+		_, err := predict.GPU(name)
+		return err != nil
+	}
+	return slices.ContainsFunc(strings.Split(text, ","), isUnknown) && !isUnknown(text)
 }
 
 var (

@@ -55,6 +55,8 @@ func checkComplete(q *Question) error {
 	hasLoad := hasLog || q.Base.Mentions("arrival") || q.Base.Mentions("limits")
 	lacksLoad := !hasLoad && !q.Frontier
 	require(isOnePool && !q.Base.Mentions("latency"), "a model", example.HardwareFlags)
+	require(isOnePool && c.Latency.GPU != "" && c.Latency.ModelName == "" && c.Latency.Path == "",
+		"a model", "--model "+example.Model)
 	require(isOnePool && space.IsRoofline(q.Base) && c.Latency.GPU == "", "a GPU", "--gpu "+example.GPU)
 
 	if e.lacksTraffic && lacksLoad {

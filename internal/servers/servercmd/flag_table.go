@@ -181,12 +181,12 @@ func resolveOption(spellings map[string]flagSpelling, option string) (matches []
 	return matches
 }
 
-// EngineWithFlag returns the first engine that has a flag whose value may change a result, or "".
-func EngineWithFlag(name string) string {
+// EngineWithFlag returns the first engine that has a flag, or "". isHarmless reports that the flag changes no result.
+func EngineWithFlag(name string) (engine string, isHarmless bool) {
 	for _, s := range writableEngines {
-		if f, isKnown := s.spellings()["--"+name]; isKnown && !f.harmless {
-			return s.name
+		if f, isKnown := s.spellings()["--"+name]; isKnown {
+			return s.name, f.harmless
 		}
 	}
-	return ""
+	return "", false
 }

@@ -462,7 +462,8 @@ func (f formField) hasFlag(flag string) bool {
 
 // isEngineFlag reports whether the engines have the field's flag too.
 func (f formField) isEngineFlag() bool {
-	return slices.Contains([]string{"model", "tp", "dp", "pp"}, f.flag()) || servercmd.EngineWithFlag(f.flag()) != ""
+	return slices.Contains([]string{"model", "tp", "dp", "pp", "ep"}, f.flag()) ||
+		(f.configKey != "" && servercmd.Key("vllm", f.flag()) == f.configKey)
 }
 
 func (f formField) quotedLabel() string { return "“" + f.label + "”" }

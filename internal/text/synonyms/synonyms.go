@@ -90,7 +90,7 @@ var Flags = append(acceptedNames(), Table{
 	{"model", "model-path model-names served-model-name m model-name model-id"},
 	{"engine", "backend"},
 	{"max-gpus", "gpus num-gpus total-gpus"},
-	{"gpu", "gpus num-gpus gpu-type hardware accelerator device"},
+	{"gpu", "gpus num-gpus gpu-type hardware accelerator device system"},
 	{"router", "router-mode url-strategy routing load-balancer"},
 
 	// The results.
