@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/tidwall/gjson"
@@ -43,6 +44,7 @@ func TestAServerWithoutCompletionsGetsChatMessages(t *testing.T) {
 			ttftMs := gjson.GetBytes(summary, "mean_ttft_ms").Num
 			expect.Near(t, "time to the first token of reasoning", ttftMs, 10)
 			expect.Says(t, "findings", run.Summary.Findings, "one user message, less 30 tokens")
+			expect.Equal(t, "a warning on exact counts", strings.Contains(string(summary), "the server counted"), false)
 			expect.Equal(t, "reuse_differs", run.Summary.Findings.Has("reuse_differs"), true)
 		})
 	}
@@ -53,6 +55,7 @@ func TestFailingCompletionsAreNotReplacedByChat(t *testing.T) {
 		_, err := scriptedReplay{}.try(t, &scriptedServer{statusByPath: map[string]int{"/v1/completions": status}})
 
 		expect.Says(t, status, err, "fails even a trial call")
+		expect.Says(t, status, err, ": an HTML page)")
 	}
 }
 

@@ -75,7 +75,8 @@ func (r *Repetition) addFindings() {
 		r.drafts.Examine(findings, "The server")
 	}
 
-	if t := r.Fidelity.Text; t != nil {
+	// A server with only chat completions has such a finding already, to which exact counts would add nothing.
+	if t := r.Fidelity.Text; t != nil && !(t.hasExactCounts() && findings.Has("text_prompts")) {
 		findings.Add("text_prompts",
 			"The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.",
 			formatCalls(t.Calls), t)

@@ -51,7 +51,7 @@ func (s *scriptedServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	switch path := r.URL.Path; {
 	case s.statusByPath[path] != 0:
-		w.WriteHeader(s.statusByPath[path])
+		http.Error(w, "<html><body>No</body></html>", s.statusByPath[path])
 	case path == "/v1/models":
 		io.WriteString(w, `{"data":[{"id":"tiny","context_window":4000}]}`)
 	case !strings.HasSuffix(path, "/completions"):

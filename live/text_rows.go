@@ -164,10 +164,7 @@ func (r *Repetition) problemRows() (rows [][2]string) {
 
 	for _, call := range r.Fidelity.First {
 		for _, difference := range call.Differences {
-			rows = append(rows, [2]string{
-				"unfaithful",
-				fmt.Sprintf("line %d, call %s: %s", call.Line, call.Request, difference),
-			})
+			rows = append(rows, [2]string{"unfaithful", nameCall(call.Line, call.Request) + ": " + difference.String()})
 		}
 	}
 	for _, problem := range r.Astray {
@@ -175,11 +172,19 @@ func (r *Repetition) problemRows() (rows [][2]string) {
 	}
 
 	for _, call := range r.Failures.First {
-		text := fmt.Sprintf("line %d, call %s: %s: ", call.Line, call.Request, call.Kind)
+		text := fmt.Sprintf("%s: %s: ", nameCall(call.Line, call.Request), call.Kind)
 		if call.Status > 0 {
 			text += fmt.Sprintf("%d: ", call.Status)
 		}
 		rows = append(rows, [2]string{"failed", text + call.Detail})
 	}
 	return rows
+}
+
+// nameCall says where to find a call. A generated call has no line.
+func nameCall(line int32, id string) string {
+	if line == 0 {
+		return "call " + id
+	}
+	return fmt.Sprintf("line %d, call %s", line, id)
 }

@@ -56,6 +56,8 @@ func (t *TextPrompts) add(planned int32, u *wire.Usage) {
 	}
 }
 
+func (t *TextPrompts) hasExactCounts() bool { return t.Planned > 0 && t.Largest == 0 }
+
 func (t *TextPrompts) String() string {
 	if t.Planned == 0 {
 		return "the server did not count their tokens"

@@ -70,11 +70,16 @@ func (p *Prober) fetchError(err error, status int) error {
 		Remedy("Check that the server is running, and that the URL has the right scheme, host and port.")
 }
 
+// htmlPage stands for the text of a proxy's error page.
+const htmlPage = "an HTML page"
+
+func isHTML(body []byte) bool { return strings.HasPrefix(http.DetectContentType(body), "text/html") }
+
 // statusError explains a response whose status is not 200.
 func (p *Prober) statusError(path string, status int, body []byte) error {
 	reason := p.Client.Reason(body)
-	if strings.HasPrefix(http.DetectContentType(body), "text/html") {
-		reason = "an HTML page"
+	if isHTML(body) {
+		reason = htmlPage
 	}
 	answer := fmt.Sprintf("status %d (%s)", status, reason)
 

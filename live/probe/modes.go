@@ -221,6 +221,10 @@ func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Wa
 
 // shortenMessage shortens a server's message, which may go on to list all known fields or to repeat the request.
 func shortenMessage(message string) string {
+	if isHTML([]byte(message)) {
+		return htmlPage
+	}
+
 	const maxRunes = 160
 	message, _, _ = strings.Cut(message, ", expected one of")
 	if runes := []rune(message); len(runes) > maxRunes {
