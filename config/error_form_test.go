@@ -87,9 +87,11 @@ func argumentsThatSet(path, value string) []string {
 		}
 	}
 
-	list, pathInItem, isInList := strings.Cut(path, "[].")
-	if isInList {
-		return append(arguments, list+"=[{}]", list+".0."+pathInItem+"="+value)
+	// Each list on the way gets one item.
+	for strings.Contains(path, "[].") {
+		list, pathInItem, _ := strings.Cut(path, "[].")
+		arguments = append(arguments, list+"=[{}]")
+		path = list + ".0." + pathInItem
 	}
 	return append(arguments, path+"="+value)
 }
