@@ -4,7 +4,7 @@
 //	part                          public packages                                  folders of internal
 //	basics                        token setting sse keepalive config/keys          base text files testkit
 //	                              examples integrations/agent
-//	workloads, hardware, metrics  trace arrival tokenize synth workload latency    models traces
+//	workloads, hardware, metrics  trace arrival tokenize synth workload latency    objective models traces
 //	                              metrics rundir
 //	analysis of finished runs                                                      results
 //	SIMULATE                      kvcache engine routing fleet cluster simulate    run

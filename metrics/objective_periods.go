@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -61,9 +62,9 @@ func addRowCosts(tally *objective.Tally, r *Row) {
 	}
 }
 
-// gapSlot returns the slot that holds a time: a second early in a run, where a common start ends, and later a minute.
+// gapSlot returns the slot that holds a time: 0.1 s early in a run, where a common start ends, and later a minute.
 func gapSlot(atMs float64) (startMs, endMs float64) {
-	lengthMs := 1000.0
+	lengthMs := 100.0
 	if atMs >= quarterMs {
 		lengthMs = 60_000
 	}
@@ -130,11 +131,14 @@ func (t *Tally) blameStartForObjectives(s *Summary, start *Start) {
 	later := objective.NewTally(t.setup.SLA)
 	later.Merge(&t.periods.afterStart)
 	for slotMs, gaps := range t.periods.gapsBySlotMs {
-		if slotMs > t.commonStart.allServedMs {
+		if slotMs > t.commonStart.endMs {
 			later.Merge(gaps)
 		}
 	}
-	if later.Results().Missed() {
+
+	// Later requests prove nothing about gaps if all of theirs share a slot with the start.
+	tightest := optional.Or(later.Results().Tightest(), ObjectiveResult{})
+	if tightest.Missed() || (tightest.BudgetUsed == nil && start.Attainment != nil) {
 		return
 	}
 

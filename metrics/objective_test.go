@@ -207,6 +207,14 @@ func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
 	}
 }
 
+func TestAStartIsNotBlamedWithoutGapsAfterIt(t *testing.T) {
+	answers := append(repeated(2, 10, 30), answer{arrivalMs: 40, waitsMs: []float64{10, 30}})
+
+	s, _ := countAnswers(t, slaWith(Objective{Metric: "itl", Statistic: "max", LimitMs: 20}), answers)
+
+	expect.Equal(t, "common_start", s.Findings.Has("common_start"), false)
+}
+
 func TestInvalidObjectivesAreRefused(t *testing.T) {
 	for want, sla := range map[string]*SLA{
 		"objectives.0.metric":    slaWith(Objective{Metric: "queue", Statistic: "p95", LimitMs: 1}),

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -69,7 +70,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		table.Head = append(table.Head, attainment)
 	}
 	if d.Objectives != nil {
-		table.Head = append(table.Head, "tightest objective", "meets")
+		table.Head = append(table.Head, "objective", "meets")
 	} else {
 		table.Head = append(table.Head, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
 	}
@@ -83,7 +84,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 			cells = append(cells, fmt.Sprintf("%.1f %%", human.AttainmentPercent(c.Lowest)))
 		}
 		if d.Objectives != nil {
-			cells = append(cells, slo.TightestValue(c.Objectives))
+			cells = append(cells, d.objectiveCell(c))
 		}
 
 		meets := "no"
@@ -102,6 +103,14 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		table.Notes = append(table.Notes, "A change also misses if the fleet cannot keep up with the load.")
 	}
 	return table
+}
+
+// objectiveCell shows the objective that a change misses, or else what it makes of the run's tightest.
+func (d *Diagnosis) objectiveCell(c *Change) string {
+	if r := objective.Find(c.Objectives, *d.Objectives.Tightest()); r != nil && !c.Objectives.Missed() {
+		return slo.Values(*r)
+	}
+	return slo.TightestValue(c.Objectives)
 }
 
 // Advice says what to do next, and with which command. dir is the run's path in the command. Both results are "" if no

@@ -140,7 +140,7 @@ func (c *comparison) groupMeasures() []Measure {
 		}
 	}
 	if slices.ContainsFunc(c.allRuns, func(r *comparedRun) bool { return r.Targets().HasObjectives() }) {
-		list = append(list, Measure{Key: groupWithinLimits, Label: "within all limits", Unit: "share"})
+		list = append(list, Measure{Key: groupWithinLimits, Label: "within request limits", Unit: "share"})
 	}
 	return list
 }

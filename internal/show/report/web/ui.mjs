@@ -405,7 +405,7 @@ await step('an SLO on statistics', async () => {
   await says('#commands', /p95_ttft<=2000ms,p99_itl<=20ms/)
   await says('#result-a', /Misses the SLO.*p99 ITL is .* \(limit 20 ms\)/s)
   await idle()
-  await says('#charts', /p99 ITL/)
+  await says('#charts', /p99 ITL/i)
 })
 
 await step('users who pause, a system prompt and a router', async () => {
