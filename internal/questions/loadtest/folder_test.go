@@ -238,11 +238,12 @@ func TestAnInterruptedResumeKeepsTheFinishedResults(t *testing.T) {
 	}
 }
 
-func TestAnOlderLoadThatPassedShortAnswersIsMeasuredAgain(t *testing.T) {
-	for outputTokens, isKept := range map[int32]bool{20: false, 200: true} {
+func TestTheShortAnswersOfAnOlderLoadStillMiss(t *testing.T) {
+	for outputTokens, attainment := range map[int32]float64{20: 0, 200: 1} {
 		load := &loadDir{dir: t.TempDir()}
 		run := replayOf(t, newWork(), "2")
 		run.Summary.PerBucket = []metrics.BucketSummary{{Name: "default"}}
+		run.Summary.Measured = metrics.Measurement{Calls: 1, Good: 1}
 		run.Summary.Accounting = metrics.Accounting{InTrace: 1, Offered: 1, Completed: 1}
 		draft, err := rundir.Create(load.dir, false)
 		must(t, err)
@@ -255,10 +256,11 @@ func TestAnOlderLoadThatPassedShortAnswersIsMeasuredAgain(t *testing.T) {
 		must(t, draft.Close(&run.Info, &run.Summary))
 
 		must(t, load.openRun())
-		must(t, CallsOf(load.run)(func(*metrics.Row) {}))
+		summary, _, err := ReadKept(load.run)
+		must(t, err)
 
-		if load.isComplete() != isKept {
-			t.Errorf("a load with %d of 200 tokens: kept is %v", outputTokens, !isKept)
+		if !load.isComplete() || summary.Attainment() != attainment {
+			t.Errorf("a load with %d of 200 tokens attains %v", outputTokens, summary.Attainment())
 		}
 	}
 }

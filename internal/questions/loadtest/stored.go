@@ -20,11 +20,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/results/shortanswer"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/live"
-	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -61,28 +59,13 @@ func (d *loadDir) openRun() (err error) {
 	return err
 }
 
-// isComplete reports whether the load ran to its end, without losing a server and with a client that kept up,
-// and whether its summary has all its misses.
+// isComplete reports whether the load ran to its end, without losing a server and with a client that kept up.
 func (d *loadDir) isComplete() bool {
 	if d.run == nil || d.run.Info.Interrupted {
 		return false
 	}
 	findings := d.run.Summary.Findings
-	return !findings.Has("server_lost") && !findings.Has("invalid_run") && !d.hasUncountedShortAnswers()
-}
-
-// hasUncountedShortAnswers reports whether the load's summary passes answers that are too short, as those of version
-// 0.11.0 and earlier do.
-func (d *loadDir) hasUncountedShortAnswers() bool {
-	var settings live.Settings
-	_ = json.Unmarshal(d.run.Info.Config, &settings) // without settings, no length is accepted
-	if settings.AcceptsAnyLength() || d.run.Summary.Findings.Has("short_answers") {
-		return false
-	}
-
-	var count shortanswer.Count
-	_ = CallsOf(d.run)(count.Add) // scoring the load reports a damaged file
-	return count.Misses(force.Level(d.run.Info.Live.Level) != force.Floating)
+	return !findings.Has("server_lost") && !findings.Has("invalid_run")
 }
 
 // checkRemovable refuses a load that is being measured, or whose folder holds files of the user.

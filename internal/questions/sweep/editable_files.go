@@ -37,7 +37,7 @@ func (f *Folder) checkUnedited() error {
 	if f.store.Overwrite || f.predatesChecksums() {
 		return nil
 	}
-	for _, name := range editableFiles {
+	for _, name := range f.fileNames {
 		if f.isEdited(name) {
 			return usererr.New("%s has been edited, and would be replaced", f.path(name)).
 				Remedy("Move it away, choose another --out, or add --overwrite.")
@@ -48,12 +48,23 @@ func (f *Folder) checkUnedited() error {
 
 // isEdited reports whether one of the command's editable files exists, and is not as it was written.
 func (f *Folder) isEdited(name string) bool {
+	if name == study.BestTrialFile && f.hasFile(name) {
+		text, _ := f.readFile(name)
+		_, config, _ := bytes.Cut(text, []byte("\n"))
+		return !bytes.Equal(text, withChecksum(config))
+	}
+
 	if !slices.Contains(editableFiles, name) || !slices.Contains(f.fileNames, name) || !f.hasFile(name) {
 		return false
 	}
 	checksums, _ := os.ReadFile(f.path(checksumFile)) // without checksums, every file counts as edited
 	text, err := f.readFile(name)
 	return err != nil || !strings.Contains(string(checksums), ChecksumLine(name, text))
+}
+
+// withChecksum puts a comment before the configuration of a sweep's best trial, which shows whether it was edited.
+func withChecksum(config []byte) []byte {
+	return fmt.Appendf(nil, "# The sweep's best trial (checksum %.8x).\n%s", sha256.Sum256(config), config)
 }
 
 // readFile returns [fs.ErrNotExist] for anything but a regular file.

@@ -119,7 +119,7 @@ func (f *Folder) WriteSweep(s *study.Sweep, bestTrial []byte) error {
 		study.SweepFile:   s.WriteJSON,
 	}
 	if bestTrial != nil {
-		writers[study.BestTrialFile] = atomicfile.Bytes(bestTrial)
+		writers[study.BestTrialFile] = atomicfile.Bytes(withChecksum(bestTrial))
 	}
 	return f.writeFiles(writers)
 }

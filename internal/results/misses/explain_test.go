@@ -121,9 +121,7 @@ func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
 		{"burst", nil, "they arrived in a burst"},
 		{"burst", scaled, "before the autoscaler"},
 		{"load", func(v *diagnosis) {
-			for _, d := range v.delays {
-				d.beforeFirstToken, d.partsMs[partUnreported] = true, 1
-			}
+			v.Info = rundir.Info{Kind: rundir.KindLive, Live: &rundir.Live{}}
 		}, "something that the replay does not show"},
 		{"load", scaled, "had not yet grown"},
 		{"load", crashed(math.Inf(1)), "too small for the load after an instance had crashed"},

@@ -160,3 +160,26 @@ func TestTheClockOrThePaceGivesTheTimeLeft(t *testing.T) {
 		expect.Equal(t, c.name, c.length.LeftMs(c.limits, elapsedMs, numEnded, numCalls), c.leftMs)
 	}
 }
+
+func TestAPartWarnsOfHistoriesThatItsWarmUpDoesNotCache(t *testing.T) {
+	turn := func(atS float64) burst {
+		return burst{atS: atS, requests: 1, promptTokens: 1280, outputTokens: 1, sharesPrompt: true}
+	}
+	other := burst{atS: 130, requests: 1, promptTokens: 640, outputTokens: 1}
+
+	for _, c := range []struct {
+		name, warning string
+		log           trace.Trace
+	}{
+		{name: "it began before the part", log: logOf(turn(50), turn(120), other), warning: "up to 3.0 times"},
+		{name: "it has a turn in the warm-up", log: logOf(turn(50), turn(105), turn(120), other)},
+		{name: "it begins in the part", log: logOf(turn(120), other)},
+	} {
+		prepared, _ := preparePart(t, c.log, `{"arrival": {"from_s": 100, "profile": {"duration_s": 40}}}`)
+
+		findings, err := prepared.ColdPartFindings()
+
+		expect.NoError(t, err)
+		expect.Says(t, c.name, cmp.Or(findings...).Text, c.warning)
+	}
+}

@@ -64,23 +64,27 @@ func (s *tokenSums) fractionsOf(total tokenSums) float64 {
 
 // workOfRequests lists a log's requests in their order. A prompt token is new unless an unlimited cache would have it.
 func workOfRequests(t trace.Trace) ([]requestWork, error) {
-	report := t.Report()
-	requests := make([]requestWork, 0, report.Calls)
+	requests := make([]requestWork, 0, t.Report().Calls)
 	cache := unlimitedCache{isCached: map[token.Key]bool{}}
 
-	err := trace.Each(t, func(task *trace.Task) error {
+	err := eachRequest(t, func(call *trace.Node, atMs float64) error {
+		requests = append(requests, requestWork{atMs, cache.add(call), call.OutputTokens})
+		return nil
+	})
+	return requests, err
+}
+
+// eachRequest visits the only call of each task, with its time after the log's first request.
+func eachRequest(log trace.Trace, visit func(call *trace.Node, atMs float64) error) error {
+	firstMs := log.Report().FirstMs
+	return trace.Each(log, func(task *trace.Task) error {
 		for i := range task.Nodes {
 			if call := &task.Nodes[i]; call.Kind == trace.LLM {
-				requests = append(requests, requestWork{
-					atMs:            task.ReleaseMs - report.FirstMs,
-					newPromptTokens: max(0, call.InputTokens-cache.add(call)),
-					outputTokens:    call.OutputTokens,
-				})
+				return visit(call, task.ReleaseMs-firstMs)
 			}
 		}
 		return nil
 	})
-	return requests, err
 }
 
 // unlimitedCache remembers every prefix. Its blocks are large, so that a day's log takes little memory.
@@ -89,12 +93,12 @@ type unlimitedCache struct {
 	keyBuffer []token.Key
 }
 
-// add caches a call's prompt and output, and returns how many of their tokens were cached before.
-func (c *unlimitedCache) add(call *trace.Node) (cachedTokens int32) {
+// add caches a call's prompt and output, and returns how many tokens of the prompt were not cached before.
+func (c *unlimitedCache) add(call *trace.Node) (newPromptTokens int32) {
 	const blockTokens = 256
 	prompt := tasks.SaltedPrompt(call)
 	if prompt == nil {
-		return 0
+		return call.InputTokens
 	}
 
 	c.keyBuffer = prompt.Extend(prompt.Len(), call.Output).Keys(c.keyBuffer[:0], blockTokens)
@@ -102,5 +106,5 @@ func (c *unlimitedCache) add(call *trace.Node) (cachedTokens int32) {
 	for ; numCached > 0 && !c.isCached[c.keyBuffer[numCached-1]]; numCached-- {
 		c.isCached[c.keyBuffer[numCached-1]] = true
 	}
-	return int32(numCached * blockTokens)
+	return max(0, call.InputTokens-int32(numCached*blockTokens))
 }
