@@ -5,7 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/live/wire"
 )
 
-// likenessToPrediction rates a served model: 2 if it is the predicted one, 1 if it has the same shape, and otherwise 0.
+// likenessToPrediction rates a served model: 2 if it is the predicted one, 1 if it has the same shape, −1 if it is
+// another, and 0 if that is not known.
 func (r *Replay) likenessToPrediction(name, root string) int {
 	predicted := r.options.Origin.PredictedModel
 	if predicted == nil {
@@ -13,8 +14,10 @@ func (r *Replay) likenessToPrediction(name, root string) int {
 	}
 
 	switch served := checkpoint.Served(root, name); {
-	case served == nil || !served.SameShape(predicted):
+	case served == nil:
 		return 0
+	case !served.SameShape(predicted):
+		return -1
 	case served.Name == predicted.Name && served.Weights == predicted.Weights:
 		return 2
 	}

@@ -24,8 +24,8 @@ type Prober struct {
 	// Model is the requested model. If it is empty, the prober uses Recorded if the server has it,
 	// and otherwise the server's only model.
 	Model, Recorded string
-	// Preference, if set, rates a listed model by its id and its root. Unless Model or Recorded decides, the prober
-	// uses the first with the highest rating above 0.
+	// Preference, if set, rates a model by its id and its root: above 0 if it is the expected one, and below 0 if it
+	// is known to be another. It chooses among the listed models if Model is empty, or another name for the expected one.
 	Preference func(id, root string) int
 	// Salt keeps probe prompts out of the replay's prefix cache.
 	Salt string
@@ -171,11 +171,12 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 
 	// Without a match, the server's only model is used, unless the user has asked for another.
 	index := slices.Index(served, cmp.Or(p.Model, p.Recorded))
-	if index < 0 && p.Model == "" && p.Preference != nil {
+	if index < 0 && p.Preference != nil && (p.Model == "" || p.Preference(p.Model, "") > 0) {
 		maxRating := 0
 		for i, m := range list.Data {
 			root, _ := m.Root.(string)
-			if rating := p.Preference(m.ID, root); rating > maxRating {
+			rating := p.Preference(m.ID, root)
+			if isOnlyAlias := rating == 0 && len(served) == 1; isOnlyAlias || rating > maxRating {
 				index, maxRating = i, rating
 			}
 		}
