@@ -13,7 +13,7 @@ func (p *pool) isSGLangDecode() bool { return deploy.IsSGLangDecode(&p.Engine, p
 func (p *pool) statesDecodeCaching() bool {
 	command := p.serverSync().commandFor(p.role)
 	hasFlag := command != nil && command.EnablesDecodeCache()
-	return hasFlag || p.isSet(tunable.PoolKey(p.sectionKey(), deploy.CachingKey))
+	return hasFlag || p.isSet(tunable.PoolKey(p.sectionKey(), tunable.PrefixCaching))
 }
 
 // keepsEarlierDecodeCaching reports whether the engines are those of a run of version 0.11.0 or earlier, whose decode

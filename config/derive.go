@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -77,7 +78,7 @@ func (p *pool) resolveEngine(derived *derivedEngine, stored *engine.Settings, re
 	p.chooseLatencyModel()
 	adopted := p.adoptLegacyCorrection()
 	isSet := func(key string) bool {
-		if key == deploy.CachingKey && p.isSGLangDecode() {
+		if key == tunable.PrefixCaching && p.isSGLangDecode() {
 			return p.statesDecodeCaching() || p.storedRun.keepsEarlierDecodeCaching(repeated)
 		}
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
-	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
@@ -253,7 +253,7 @@ func (c *Config) Rederived() (lines []string) {
 			oldValue, _ := keys.Lookup(stored, key)
 			newValue, _ := keys.Lookup(&p.Engine, key)
 			key = "engine." + key
-			isDecodeDefault := key == deploy.CachingKey && p.isSGLangDecode() && !p.statesDecodeCaching()
+			isDecodeDefault := key == tunable.PrefixCaching && p.isSGLangDecode() && !p.statesDecodeCaching()
 			if isDecodeDefault || (slices.Contains(derivableKeys, key) && !p.isSet(key)) {
 				changes = append(changes, fmt.Sprintf("%s %s (was %s)",
 					key, formatValue(newValue), formatValue(oldValue)))

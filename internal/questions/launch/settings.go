@@ -110,9 +110,9 @@ func stateDecodeCaching(p *run.Pool, settings map[string]json.RawMessage) {
 	const policyKey = "engine.sglang.schedule_policy"
 	switch {
 	case p.Engine.EnablePrefixCaching:
-		settings[deploy.CachingKey] = json.RawMessage("true")
-	case string(settings[deploy.CachingKey]) != "false": // the server's default needs no flag
-		delete(settings, deploy.CachingKey)
+		settings[tunable.PrefixCaching] = json.RawMessage("true")
+	case string(settings[tunable.PrefixCaching]) != "false": // the server's default needs no flag
+		delete(settings, tunable.PrefixCaching)
 	case settings[policyKey] != nil: // a policy that needs the cache has no effect beside --disable-radix-cache
 		settings[policyKey] = json.RawMessage(strconv.Quote(p.Engine.SGLang.SchedulePolicy))
 	}

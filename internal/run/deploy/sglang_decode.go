@@ -5,11 +5,9 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
-
-// CachingKey turns prefix caching on or off.
-const CachingKey = "engine.enable_prefix_caching"
 
 // PolicyNeedsCache reports whether a schedule policy of SGLang needs the radix cache. Without that cache, SGLang runs
 // fcfs instead (SchedulePlanner).
@@ -34,9 +32,9 @@ func (r *resolver) applyDecodeDefaults() {
 		return
 	}
 
-	if e.EnablePrefixCaching && !r.isUserSet(CachingKey) {
+	if e.EnablePrefixCaching && !r.isUserSet(tunable.PrefixCaching) {
 		e.EnablePrefixCaching = false
-		r.notes.Lines = append(r.notes.Lines, CachingKey+": false, the default of SGLang's decode servers")
+		r.notes.Lines = append(r.notes.Lines, tunable.PrefixCaching+": false, the default of SGLang's decode servers")
 	}
 
 	if policy := e.SGLang.SchedulePolicy; PolicyNeedsCache(policy) && !e.EnablePrefixCaching {

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
@@ -29,7 +30,7 @@ var sglang = &engineSyntax{
 	replicasFlag:    "dp-size",
 	combinedKeys: map[string]string{
 		dpEncoderFlag:                   encoderModeKey,
-		decodeCacheFlag:                 deploy.CachingKey,
+		decodeCacheFlag:                 tunable.PrefixCaching,
 		"tp-size":                       "engine.tensor_parallel_size",
 		"dp-size":                       "engine.dp_size",
 		"hicache-size":                  cacheSection,

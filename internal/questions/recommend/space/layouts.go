@@ -74,7 +74,7 @@ func (l parallelLayout) assignments(section string) (list []keys.Assignment) {
 		list = append(list, Assign(tunable.PoolKey(section, prefillGraphKey), 0))
 	}
 	if l.noPrefixCache {
-		list = append(list, Assign(tunable.PoolKey(section, deploy.CachingKey), false))
+		list = append(list, Assign(tunable.PoolKey(section, tunable.PrefixCaching), false))
 	}
 	if l.noRedundantExperts {
 		list = append(list, Assign(tunable.PoolKey(section, redundantKey), 0))

@@ -243,7 +243,7 @@ func mirroredPair(b *config.Base, section string) *config.Base {
 		// pool only if the user has chosen it.
 		switch key, within := strings.CutPrefix(l.Path, section+"."); {
 		case within && section == DecodeSection && key == chunkKey && !b.Fixes(l.Path):
-		case within && section == DecodeSection && key == deploy.CachingKey && b.Written().Engine.Backend == "sglang":
+		case within && section == DecodeSection && key == tunable.PrefixCaching && b.Written().Engine.Backend == "sglang":
 			// Only the pool's own key gives SGLang's decode servers a cache.
 			assignments = append(assignments, keys.Assign("the search", l.Path, string(l.Value)))
 		case within && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")):

@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -96,7 +95,7 @@ func (s *layoutSearch) withOverrides(layouts []parallelLayout) []parallelLayout 
 
 	// A prefill pool runs few requests at once, and a decode pool has no prefix cache anyway.
 	if s.role != metrics.Aggregated ||
-		setsAnywhere(s.poolConfig, deploy.CachingKey) ||
+		setsAnywhere(s.poolConfig, tunable.PrefixCaching) ||
 		s.poolConfig.Written().Cluster.Cache.Host() {
 		return layouts
 	}
@@ -133,7 +132,7 @@ func (s *Scope) dropsPrefixCaching(shape *Shape) bool {
 	isOff := shape.Kind != PairedPools &&
 		!shape.pools[0].Engine.EnablePrefixCaching &&
 		radix.StateCap(&shape.pools[0].Engine) > 0
-	return isOff && !setsAnywhere(s.Fixed, deploy.CachingKey) && !s.UserAxes().Sets(s.Fixed, deploy.CachingKey)
+	return isOff && !setsAnywhere(s.Fixed, tunable.PrefixCaching) && !s.UserAxes().Sets(s.Fixed, tunable.PrefixCaching)
 }
 
 // DropsPrefixCaching reports whether the search has turned off the shape's prefix caching.
@@ -160,7 +159,7 @@ func (s *Shape) CachingFindings() (findings metrics.Findings) {
 		findings.Add("state_cap",
 			"This fleet runs without prefix caching, which saves GPUs because SGLang then holds one Mamba state for a request instead of up to five. "+
 				"A log with only token counts does not show shared prefixes: %s.",
-			advice.On(deploy.CachingKey, "if your prompts share more than this traffic shows, set %s=true", deploy.CachingKey))
+			advice.On(tunable.PrefixCaching, "if your prompts share more than this traffic shows, set %s=true", tunable.PrefixCaching))
 	}
 	return findings
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
-	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -52,7 +52,7 @@ func TestAnOverrideIsTriedOnlyWhereItCanGain(t *testing.T) {
 		{"h200", "glm-5.2-fp8", 8000, prefillGraphKey + "=4096", "DP8 EP8" + eagerPrefillLabel, false},
 		{"h100", hybrid, 2000, "", "TP8" + noPrefixCacheLabel, true},
 		{"h100", hybrid, 100000, "", "TP8" + noPrefixCacheLabel, false},
-		{"h100", hybrid, 2000, deploy.CachingKey + "=true", "TP8" + noPrefixCacheLabel, false},
+		{"h100", hybrid, 2000, tunable.PrefixCaching + "=true", "TP8" + noPrefixCacheLabel, false},
 		{"h100", hybrid, 2000, "engine.max_num_seqs=4", "TP8" + noPrefixCacheLabel, false},
 	} {
 		sp := underSGLang(t, c.gpu, c.model, c.prompt, strings.Fields(c.set)...)
