@@ -31,7 +31,7 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 		"latency `SLO`, such as \"ttft<=800ms,tpot<=40ms\" for each request, \"p95_ttft<=2s,p99_itl<=50ms,mean_tps>=25\" for statistics, \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks",
 		func(list string) (err error) {
 			class := ""
-			for target := range strings.SplitSeq(list, ",") {
+			for _, target := range gate.SplitTargets(list) {
 				namedClass, rest := gate.CutClass(target)
 				class = cmp.Or(namedClass, class)
 				targetsByClass[class] = append(targetsByClass[class], rest)

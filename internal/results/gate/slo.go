@@ -11,6 +11,14 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
+// limitBeforeAnd matches the word "and" only after a limit, since the name of a class may have it too.
+var limitBeforeAnd = regexp.MustCompile(`(?i)([<>=≤≥] *[\d.]+ *[a-zµ/]*),? +and +`)
+
+// SplitTargets splits an SLO at its commas, and at each "and" between two targets.
+func SplitTargets(list string) []string {
+	return strings.Split(limitBeforeAnd.ReplaceAllString(list, "$1,"), ",")
+}
+
 // CutClass splits a target like "batch:e2e<=10m" into its class and the rest. The class is "" if it
 // names none, and may contain colons.
 func CutClass(target string) (class, rest string) {

@@ -48,6 +48,12 @@ func TestAnObjectiveWithoutAMeaningIsRefused(t *testing.T) {
 	}
 }
 
+func TestAndSeparatesTargetsButNotTheWordsOfAClass(t *testing.T) {
+	got := SplitTargets("p99 TTFT ≤ 2 s AND tpot<50 and q and a:e2e<=1m")
+
+	expect.Equal(t, "targets", got, []string{"p99 TTFT ≤ 2 s", "tpot<50", "q and a:e2e<=1m"})
+}
+
 func FuzzAParsedObjectiveReadsBack(f *testing.F) {
 	f.Add("p95 ttft < 2s, p1.5_tps>=25, avg_itl:5")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -99,6 +99,9 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 		}
 		t.Add(row...)
 	}
+	if len(s.Knees) == 1 && s.Target.SLA.HasObjectives() {
+		t.Note = describeKneeMiss(s, records, &s.Knees[0])
+	}
 	return t
 }
 

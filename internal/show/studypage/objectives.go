@@ -98,6 +98,37 @@ func sloColumns(target *study.Target, records []study.Record) (columns []trialCo
 	return columns
 }
 
+// missesOnlyByOverload reports whether a trial that started misses the SLO although its objectives and all of its
+// requests are within their limits.
+func missesOnlyByOverload(r study.Record) bool {
+	results := r.Objectives()
+	isWithinLimits := results != nil && !results.Missed() && r.Number(study.LowestColumn) == 1
+	return isWithinLimits && r["meets"] == "false" && r["reason"] != study.WouldNotStart
+}
+
+// describeKneeMiss says what misses at the first load that fails, since a percentile can jump from far below its limit.
+// It returns "" if the attainment decides.
+func describeKneeMiss(s *study.Sweep, records []study.Record, knee *study.Knee) string {
+	failed := recordAt(s.Axes, records, knee.Labels, knee.Fails)
+	var why string
+	switch results := failed.Objectives(); {
+	case results.Missed():
+		why = results.Tightest().String()
+	case failed["status"] == string(study.Aborted):
+		why = failed["reason"]
+	case missesOnlyByOverload(failed):
+		why = human.CannotKeepUp
+	default:
+		return ""
+	}
+
+	text := "At " + formatLoad(*knee.Fails) + ", " + why + "."
+	if s.Target.SLA.LimitsGaps() && !s.Live {
+		text += " A smaller token budget shortens the gaps that prefills cause."
+	}
+	return text
+}
+
 // recordScore is [slo.Score] for a trial, on the scale of the default attainment.
 func recordScore(r study.Record) float64 {
 	return slo.Score(r.Number("attainment"), r.Objectives(), new(metrics.SLA).Share())

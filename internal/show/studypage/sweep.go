@@ -300,13 +300,17 @@ func trialTable(s *study.Sweep, columns []trialColumn, records []study.Record) (
 // verdictCell says whether a trial meets the target.
 func verdictCell(r study.Record) page.Cell {
 	cell := page.Cell{Text: "no", Style: page.Bad}
-	switch {
+	switch tightest := r.Objectives().Tightest(); {
 	case r["reason"] == study.WouldNotStart:
 		cell.Text = study.WouldNotStart
 	case r["meets"] == "true":
 		cell = page.Cell{Text: "yes", Style: page.Good}
+	case r["meets"] == "" && tightest != nil && tightest.BudgetUsed == nil:
+		cell.Text = tightest.Name() + " not measured"
 	case r["meets"] == "":
 		cell.Text = "load not reached"
+	case missesOnlyByOverload(r):
+		cell.Text = "no, overloaded"
 	}
 	if isLongerRun(r) {
 		cell.Text += ", in the longer run"

@@ -1,0 +1,30 @@
+package studypage
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func TestATrialWithObjectivesSaysWhyItDoesNotPass(t *testing.T) {
+	sweep := &study.Sweep{Axes: []string{"arrival.rate"}}
+	for _, c := range []struct {
+		meets      string
+		used       *float64
+		cell, note string
+	}{
+		{meets: "false", used: new(2.0), cell: "no", note: "At 3, mean TTFT is 2.00 ms (limit 1 ms)."},
+		{meets: "false", used: new(0.5), cell: "no, overloaded", note: "At 3, " + human.CannotKeepUp + "."},
+		{cell: "mean TTFT not measured"},
+	} {
+		r := study.Record{"meets": c.meets, "arrival.rate": "3", study.LowestColumn: "1"}
+		limit := metrics.Objective{Metric: "ttft", Statistic: "mean", LimitMs: 1}
+		r.SetObjectives(metrics.ObjectiveResults{{Objective: limit, ValueMs: c.used, BudgetUsed: c.used}})
+
+		expect.Equal(t, "cell", verdictCell(r).Text, c.cell)
+		expect.Equal(t, "note", describeKneeMiss(sweep, []study.Record{r}, &study.Knee{Fails: new(3.0)}), c.note)
+	}
+}
