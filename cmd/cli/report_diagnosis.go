@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -39,7 +40,7 @@ func (f *reportFlags) explainMiss(cmd *cobra.Command, view reportView) {
 		}
 	}
 
-	why := &reports.Diagnosis{Cause: diagnosis.Text, Notes: diagnosis.Notes}
+	why := &reports.Diagnosis{Cause: cmp.Or(diagnosis.CauseText, diagnosis.Text), Notes: diagnosis.Notes}
 	for _, t := range diagnosis.Tables() {
 		changes := reports.ChangeTable{Head: t.Head}
 		for _, r := range t.Rows {

@@ -62,6 +62,9 @@ type Diagnosis struct {
 	Simulations int      `json:"simulations"`
 	Interrupted bool     `json:"interrupted"`
 
+	// CauseText is Text without the verdict on objectives, for a page whose headline has that. It is "" without any.
+	CauseText string `json:"-"`
+
 	// Simulated is the summary of the run that [Setup] made, or nil.
 	Simulated *metrics.Summary `json:"-"`
 
@@ -151,6 +154,7 @@ func (d *diagnoser) setVerdict() {
 	}
 
 	if d.Objectives != nil && d.Measured > 0 {
+		d.CauseText = d.Text
 		d.Text = human.Join(" ", human.Sentence(verdict.Reason()), d.objectivesVerdict(facts.Lowest), d.Text)
 		return
 	}
