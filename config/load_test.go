@@ -249,7 +249,7 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 	}
 	for _, path := range examples {
 		name := filepath.Base(path)
-		if name == "space.yaml" || name == "job.yaml" || filepath.Base(filepath.Dir(path)) == "deployments" { // a sweep's axes, and files for Kubernetes and compose
+		if strings.HasSuffix(name, "space.yaml") || name == "job.yaml" || filepath.Base(filepath.Dir(path)) == "deployments" { // a sweep's axes, and files for Kubernetes and compose
 			continue
 		}
 		text, err := os.ReadFile(path)

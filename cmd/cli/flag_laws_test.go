@@ -202,7 +202,12 @@ func TestARequestCountIsReachedAndALimitThatIsNotIsNamed(t *testing.T) {
 }
 
 func TestEveryFlagOfTheTableNamesAKeyThatVaryTakes(t *testing.T) {
-	valueByKind := map[tunable.ValueKind]string{tunable.Time: "5s", tunable.SLO: "ttft<=1s", tunable.Column: "input=in"}
+	valueByKind := map[tunable.ValueKind]string{
+		tunable.Time:       "5s",
+		tunable.TimeOrPeak: "peak",
+		tunable.SLO:        "ttft<=1s",
+		tunable.Column:     "input=in",
+	}
 	for _, row := range tunable.AllFlags() {
 		if row.Key == "" {
 			continue

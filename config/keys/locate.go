@@ -111,7 +111,7 @@ func (r *Reading) settableName(key string) usererr.Name {
 	name := usererr.Name{Text: withBrackets(key), Setter: "--set " + key + "="}
 	if flag := r.Flags[key]; flag != "" {
 		name.Setter = flag + " "
-		name.Unit = tunable.FlagFor(key).Unit()
+		name.Unit = cmp.Or(tunable.FlagNamed(flag).Unit(), tunable.FlagFor(key).Unit())
 	}
 	return name
 }

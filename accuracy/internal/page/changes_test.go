@@ -27,7 +27,7 @@ func TestChangesCountEachPairAndEachPublisherOnce(t *testing.T) {
 func TestABadPairIsRefused(t *testing.T) {
 	const start = "pair,publisher,kind,load,a,b,figure,measured_a,measured_b\np,x,gpu,--input 9 --output 2 --concurrency 1 --limit 1,,"
 	for _, c := range []struct{ rest, want string }{
-		{rest: "--tp 2,mean_tpot_ms,1,2", want: "pairs.csv:2: b: unknown flag: --tp"},
+		{rest: "--gpus 2,mean_tpot_ms,1,2", want: "pairs.csv:2: b: unknown flag: --gpus"},
 		{rest: "h100,mean_tpot_ms,1,2", want: "is not a flag"},
 		{rest: ",tpot,1,2", want: "a key of the summary"},
 		{rest: ",mean_tpot_ms,1,0", want: "measured_b"},

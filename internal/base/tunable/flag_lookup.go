@@ -106,5 +106,7 @@ func IsFlagForKey(origin, key string) bool {
 	}
 
 	isPlainServerFlag := flag != origin && strings.Count(key, ".") == 1
-	return isPlainServerFlag || flag == FlagNamedAfter(key) || FlagNamed(flag).Covers(key)
+	row := FlagNamed(flag)
+	isJSONField := row.Kind == Verbatim && key != row.Key
+	return isPlainServerFlag || flag == FlagNamedAfter(key) || (row.Covers(key) && !isJSONField)
 }

@@ -250,7 +250,7 @@ func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
 		{measurement.Load{}, ""},
 		{measurement.Load{Server: vllm(`"model": "llama-3.1-8b", "tensor_parallel_size": 2`).Server, Drafts: measurement.Drafts{Tokens: 2}}, ""},
 		{vllm(`"model": "mine", "max_num_seqs": 8`), ""},
-		{vllm(`"max_num_seqs": 9`), "engine.max_num_seqs 9, but the configuration has 8"},
+		{vllm(`"max_num_seqs": 9`), "--max-num-seqs 9, but the configuration has 8"},
 		{vllm(`"tensor_parallel_size": 1`), "--tp 1, but the configuration has 2"},
 		{reported(`{"tp_size": 1}`), "--engine sglang"},
 		{vllm(`"data_parallel_size": 6`), ""},
