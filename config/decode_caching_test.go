@@ -133,3 +133,13 @@ func TestSGLangReservesMemoryOnlyForTheWorkOfItsRole(t *testing.T) {
 		expect.Equal(t, pools[i].Name, pools[i].Engine.GPUMemoryUtilization, want)
 	}
 }
+
+// A B200 gets pages of 64 tokens, unless those do not divide the chunk size.
+func TestAnUnevenChunkSizeGivesBothPoolsTheSamePages(t *testing.T) {
+	const settings = sglangPair + "latency.gpu=b200 latency.model_name=llama-3.1-8b engine.sglang.chunked_prefill_size=1000"
+
+	plan := load(t, config.Sources{Set: strings.Fields(settings), Traceless: true}).Plan()
+
+	expect.Equal(t, "prefill page", plan.Pools[0].Engine.BlockSize, 1)
+	expect.Equal(t, "decode page", plan.Pools[1].Engine.BlockSize, 1)
+}

@@ -86,8 +86,9 @@ func (p *pool) resolveEngine(derived *derivedEngine, stored *engine.Settings, re
 		isCleared := key == "cluster.cache.l1_blocks" && p.Cluster.Cache.L1Blocks == 0
 		return (p.isSet(key) && !isCleared) || slices.Contains(adopted, key)
 	}
-	derived.Deployment, derived.notes, err = p.serverSync().facts(derived.role).
-		Resolve(p.loader, *engineCfg, p.Latency, derived.role, isSet)
+	facts := p.serverSync().facts(derived.role)
+	facts.InheritsEngine = p.isSGLangDecode() && !p.statesEngine()
+	derived.Deployment, derived.notes, err = facts.Resolve(p.loader, *engineCfg, p.Latency, derived.role, isSet)
 
 	if stored != nil && repeated {
 		stored.Speculative = engineCfg.Speculative

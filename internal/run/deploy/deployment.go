@@ -59,6 +59,9 @@ type Facts struct {
 	// AttentionBackend is the backend that the server's command names, or "".
 	AttentionBackend string
 	Cache            *ObservedCache
+
+	// InheritsEngine is set for a decode pool without settings of its own, whose chunk size is the prefill pool's.
+	InheritsEngine bool `json:"-"`
 }
 
 // Use describes the KV transfers, cache tiers and launch options of a pool's servers. They restrict the settings with

@@ -293,7 +293,7 @@ func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.S
 
 	// Keep the present page size if the chosen one does not divide the user's chunk size. SGLang would refuse that
 	// combination, but stored configurations have it.
-	unevenChunks := r.Engine.Backend == "sglang" && r.poolRole != metrics.DecodePool &&
+	unevenChunks := r.Engine.Backend == "sglang" && (r.poolRole != metrics.DecodePool || r.Facts.InheritsEngine) &&
 		explicit.MaxTokens > 0 && explicit.MaxTokens%max(1, chosen.BlockSize) != 0
 	if explicit.BlockSize == 0 && (r.hasUserBlockCount() || unevenChunks) {
 		chosen.BlockSize = r.Engine.BlockSize

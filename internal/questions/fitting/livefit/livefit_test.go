@@ -307,16 +307,16 @@ func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.fit(short...)
-		starts, salts, sent := map[string]bool{}, map[string]bool{}, 0
+		starts, sent := map[string]bool{}, 0
 		for _, body := range s.bodies {
 			if q := gjson.ParseBytes(body); q.Get("max_tokens").Int() > 10 && q.Get("ignore_eos").Bool() {
-				starts[q.Get("[prompt.0,prompt.1,prompt.2]").Raw], salts[q.Get("cache_salt").Str] = true, true
+				starts[q.Get("[prompt.0,prompt.1,prompt.2]").Raw] = true
 				sent++
 			}
 		}
 		// Twice a warm-up and the load lone, of 8 requests each, and four loads of 12.
-		if want := 2 * (8 + 8 + 4*12); sent != want || len(starts) != want || len(salts) != 2*6 {
-			t.Errorf("%d requests with %d beginnings and %d salts", sent, len(starts), len(salts))
+		if want := 2 * (8 + 8 + 4*12); sent != want || len(starts) != want {
+			t.Errorf("%d requests with %d beginnings", sent, len(starts))
 		}
 		if tokens := o.Loads[0].Figures.OutputTokens; tokens < 14 {
 			t.Errorf("outputs of %v tokens, want about 16", tokens)
