@@ -70,7 +70,7 @@ func TestAPredictionOfUsersFitsOneScreenAndIsComparedLater(t *testing.T) {
 	work := "examples/agents.jsonl --users 9 --duration 3s --slo ttft<=1h,tpot<=1h --gpu h100 --model llama-3.1-8b --instances 3"
 
 	replayed := terminalOutput(t, dir, "replay "+work+" --max-lag 1h --out measured --target "+server)
-	expectHeight(t, replayed, 32)
+	expectHeight(t, replayed, 34) // two of them name the fleet and the served model
 
 	terminalOutput(t, dir, "simulate "+work+" --out same")
 	terminalOutput(t, dir, "simulate "+work+" --tools none --out other")
@@ -120,7 +120,7 @@ func TestARecommendationWithPoolsIsReplayedAndFitted(t *testing.T) {
 
 	expect.Says(t, "replay", replayed, "20 matched in length*predicted*measured*range for real servers*mean TTFT")
 	expect.Equal(t, "the work differs", strings.Contains(replayed, "work differs"), false)
-	expectHeight(t, replayed, 32)
+	expectHeight(t, replayed, 34) // two of them name the fleet and the served model
 	_, prediction, _ := strings.Cut(replayed, "  predicted  ")
 	expectHeight(t, prediction, 12)
 
