@@ -134,7 +134,7 @@ func TestCallsAreCountedByLengthAndBucket(t *testing.T) {
 	expect.Same(t, "sessions", c.hasSessions, true)
 	var found metrics.Findings
 	contextFindings(c, &found)
-	expect.Says(t, "context", textOf(found), "2 of 13 requests (up to 5025 tokens)*engine.max_model_len=4096 to refuse")
+	expect.Says(t, "context", textOf(found), "2 of 13 requests (up to 5025 tokens)*--max-model-len 4096 to refuse")
 	expect.Same(t, "in range and kept", fmt.Sprint(c.buckets[0].numInRange, c.buckets[0].numRoutedHere), "13 12")
 }
 

@@ -113,7 +113,7 @@ func TestExclusionsAreCountedByLayoutAndKind(t *testing.T) {
 		got = append(got, fmt.Sprintf("%d %s (%s)", e.Shapes, e.Reason, e.Remedy))
 	}
 	expect.Same(t, "reasons", got, []string{"2 l4 TP1: 3 GB short ()", "1 l4 TP2: 1 GB short (mend)", "2 each needs more GPUs than --max-gpus allows ()", "1 no room ()"})
-	expect.Says(t, "the context", sp.contextFinding(), "2 of 7 configurations*max_model_len=900")
+	expect.Says(t, "the context", sp.contextFinding(), "2 of 7 configurations*--max-model-len 900")
 }
 
 func TestShapesAreSelectedByTheirMarksAndLabels(t *testing.T) {
