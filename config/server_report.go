@@ -170,7 +170,7 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 func runsAlike(a, b *Config) bool {
 	recordA := a.userServers.commandRecord
 	recordB := b.userServers.commandRecord
-	compared := slices.Concat(recordA.Keys, recordB.Keys, []string{tunable.Blocks})
+	compared := slices.Concat(recordA.Keys, recordB.Keys, []string{tunable.Blocks, tunable.PrefixCaching})
 	return slices.Equal(recordA.Unmodelled, recordB.Unmodelled) &&
 		slices.EqualFunc(a.pools(), b.pools(), func(p, q *pool) bool {
 			facts := p.deployment().Facts

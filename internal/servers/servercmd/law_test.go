@@ -222,7 +222,7 @@ func TestEveryInputGivesTheSameServers(t *testing.T) {
 	for _, engine := range []string{"vllm", "sglang", "trtllm"} {
 		plain := holdLaw(t, commandOf(engine, ""), "")
 		for _, row := range servercmd.RowsOf(engine) {
-			if slices.Contains(unmodelled, row.Name) {
+			if slices.Contains(unmodelled, row.Name) || row.Name == decodeCacheFlag {
 				continue
 			}
 			t.Run(engine+" "+row.Name, func(t *testing.T) {
@@ -250,6 +250,23 @@ func TestEveryInputGivesTheSamePools(t *testing.T) {
 
 	const connector = `kv-transfer-config={"kv_connector":"NixlConnector","kv_role":"kv_%s"} %s`
 	holdLaw(t, commandOf("vllm", fmt.Sprintf(connector, "producer", "enforce-eager"))+" &\n"+commandOf("vllm", fmt.Sprintf(connector, "consumer", "max-num-seqs=8")), "")
+}
+
+// decodeCacheFlag has an effect only in a decode pool, so a single server cannot show it.
+const decodeCacheFlag = "disaggregation-decode-enable-radix-cache"
+
+func TestEveryInputGivesTheSameDecodeCache(t *testing.T) {
+	poolsWith := func(decodeFlags string) []string {
+		const prefill = "disaggregation-mode=prefill"
+		decode := "disaggregation-mode=decode " + decodeFlags
+		commands := commandOf("sglang", prefill) + " &\n" + commandOf("sglang", decode)
+		page := fmt.Sprintf(`{"prefill": [%s], "decode": [%s]}`, pageOf("sglang", prefill), pageOf("sglang", decode))
+		return holdLaw(t, commands, page)
+	}
+
+	if slices.Equal(poolsWith(decodeCacheFlag+"=true"), poolsWith("")) {
+		t.Error("the flag changes nothing")
+	}
 }
 
 func TestLoggedArgumentsBecomeTheUsersFlags(t *testing.T) {
