@@ -77,7 +77,7 @@ func (c *canvas) drawPauses(axis *timeAxis, top, bottom float64) {
 		length := human.Duration(p.lengthMs())
 		c.withTooltip("no call for "+length, func() { c.rectangle(area, pausePaint) })
 
-		centre := (area.left + area.right) / 2
+		centre := float64((area.left + area.right) / 2)
 		if row := labelRows.Take(centre, centre+labelPercent); row < numPauseLabelRows {
 			c.centredText(centre, top-float64(3+row*textHeight), length)
 		}

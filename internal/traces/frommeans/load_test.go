@@ -112,7 +112,7 @@ func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
 	}{
 		{Traffic{Input: 100, PauseS: 9}, steady, metrics.Assumed{Input: 100, EqualLengths: true}},
 		{Traffic{Input: 100, PauseS: 9, Spread: 2}, users, metrics.Assumed{Input: 100, PauseS: 9, InputRange: [2]int{1, 2}}},
-		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, slots, metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together"}},
+		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, slots, metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together", TurnsAtOnce: true}},
 		{Traffic{Input: 100, isStaggered: true}, slots, metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
 	} {
 		s := &metrics.Summary{Load: &metrics.Load{}}
