@@ -59,7 +59,7 @@ func (s *Span) normalize() {
 	// Only the last part of a dotted kind counts, as in the Vercel AI SDK's "ai.streamText.doStream".
 	s.setDefault("gen_ai.operation.name", operationByKind[kind[strings.LastIndexByte(kind, '.')+1:]])
 
-	// LiteLLM names an asynchronous chat after its function (integrations/opentelemetry.py), also if it has no tokens.
+	// LiteLLM names an asynchronous chat after its function (opentelemetry.py), also if it has no tokens.
 	if s.operation() == "acompletion" {
 		s.attributes.PutStr("gen_ai.operation.name", "chat")
 	}
