@@ -22,6 +22,10 @@ type Request struct {
 	// Images counts the images of the prompt, and ImageTokens their tokens, which are part of InputTokens.
 	Images, ImageTokens int32
 
+	// Adapter is the LoRA adapter, or "" for the base model. Ranks ignore it unless [Settings.MaxLoRAs] is set. The
+	// caller must salt Prompt with it, because adapters share no cached prefix.
+	Adapter string
+
 	Rank int32 // within its instance, chosen by the placement
 	Hold bool  // prefill only: it keeps its blocks after its last token; see [Source]
 	// MayReturn: the request may be submitted to this rank again after it has left, and then finds its

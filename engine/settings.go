@@ -23,6 +23,9 @@ type Settings struct {
 	KVCacheMemoryBytes        int64    `yaml:"kv_cache_memory_bytes,omitempty" json:"kv_cache_memory_bytes,omitempty" doc:"KV cache on each GPU, for deriving num_gpu_blocks" empty:"what gpu_memory_utilization leaves"`
 	PrefillScheduleInterval   int      `yaml:"prefill_schedule_interval" json:"prefill_schedule_interval" doc:"vllm: prefill only every n-th forward pass; needs dp_size above 1 before vllm-0.35"`
 
+	MaxLoRAs    int `yaml:"max_loras,omitempty" json:"max_loras,omitempty" doc:"slots for LoRA adapters: how many adapters a DP rank runs at once; under sglang, the base model takes a slot too" empty:"adapters are not simulated"`
+	MaxLoRARank int `yaml:"max_lora_rank,omitempty" json:"max_lora_rank,omitempty" doc:"LoRA rank for which each of these slots has room" empty:"16"`
+
 	VLLM       VLLM       `yaml:"vllm" json:"vllm" doc:"settings of the vllm rules"`
 	AISimulate AISimulate `yaml:"aisimulate" json:"aisimulate" doc:"settings of the aisimulate rules for backend vllm"`
 	TRTLLM     TRTLLM     `yaml:"trtllm" json:"trtllm" doc:"settings of backend trtllm"`

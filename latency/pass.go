@@ -33,6 +33,9 @@ type Pass struct {
 	// by the token count of its image. ImageUnpacked counts all tokens of the images that the scheduler unpacks for
 	// this pass. A [Model] ignores these sums; [Images.PassMs] converts them to time.
 	ImageNew, ImagePairs, ImageUnpacked int64 `json:",omitempty"`
+	// Adapters counts the distinct LoRA adapters of the chunks, without the base model. AdapterLoads counts those that
+	// must first be copied to the GPU. A [Model] ignores both.
+	Adapters, AdapterLoads int64 `json:",omitempty"`
 	// Routed has the recorded expert ids of the pass, or is nil if they are unknown.
 	Routed *Routed `json:"-"`
 }

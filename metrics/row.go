@@ -33,6 +33,7 @@ type Label struct {
 	Turn                   int32  // position in its session, from 0
 	Line                   int32  // 1-based line of the input
 	Class                  string `json:",omitempty"` // traffic class; "" if it has none
+	Adapter                string `json:",omitempty"` // LoRA adapter; "" for the base model
 }
 
 // Row records one offered request. The code that serves the request fills in times as they occur,
@@ -83,6 +84,8 @@ type Row struct {
 	Images  *Images  // nil unless it brought images to an instance
 	// RouterQueueMs is its wait in the queue of a router, or for an instance to be ready.
 	RouterQueueMs float64
+	// AdapterWaitMs is the part of [Row.QueueMs] in which it waited because other LoRA adapters held all slots.
+	AdapterWaitMs float64 `json:",omitempty"`
 }
 
 // Images describes the images of a request.

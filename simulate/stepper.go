@@ -17,7 +17,7 @@ import (
 // Offer is a request submitted to a [Stepper].
 type Offer struct {
 	Label     metrics.Label // Request must be unique
-	Prompt    *token.Seq    // its content must be known
+	Prompt    *token.Seq    // its content must be known, and salted with Label.Adapter
 	Output    *token.Seq    // the tokens that the request will generate
 	MaxTokens int32
 	Priority  int32
@@ -188,14 +188,14 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 
 	l.routingRequest = routing.Request{
 		Row: row, ID: o.Label.Request, InputTokens: inputTokens, Prompt: o.Prompt, Rank: -1,
-		Priority: o.Priority, StrictPriority: o.StrictPriority, Class: o.Class,
+		Priority: o.Priority, StrictPriority: o.StrictPriority, Class: o.Class, Adapter: o.Label.Adapter,
 		Session: cmp.Or(o.Label.Session, o.Label.Request),
 		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // a session is a task
 	}
 	l.engineRequest = engine.Request{
 		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output, Tokenized: o.Tokenized,
 		InputTokens: inputTokens, MaxTokens: o.MaxTokens, Images: o.Images, ImageTokens: o.ImageTokens,
-		Priority: o.Priority, NoPriority: o.NoPriority, Arrival: float64(row),
+		Priority: o.Priority, NoPriority: o.NoPriority, Arrival: float64(row), Adapter: o.Label.Adapter,
 	}
 	return row, s.withTime(l.Service.Place(&l.routingRequest, &l.engineRequest, l.nowMs))
 }

@@ -86,6 +86,14 @@ func (n *Node) Class() string {
 	return n.Details.Class
 }
 
+// Adapter returns the name of a call's LoRA adapter, or "" for the base model.
+func (n *Node) Adapter() string {
+	if n.Details == nil {
+		return ""
+	}
+	return n.Details.Adapter
+}
+
 // Images returns the number of images in a call's prompt, and their tokens. Either is 0 if it is not known.
 func (n *Node) Images() (images, tokens int32) {
 	if n.Details == nil {
@@ -103,6 +111,7 @@ func (n *Node) HasImages() bool {
 // Details holds the rarely used fields of a node.
 type Details struct {
 	Model   string
+	Adapter string // LoRA adapter; "" for the base model
 	Attempt int32  // 0 for the first attempt of a call
 	Class   string // traffic class
 	// StrictPriority is the primary sort key of waiting calls. Larger values go first.
