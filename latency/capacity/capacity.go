@@ -52,6 +52,8 @@ type Settings struct {
 	MarginBytes float64
 	// WholeEncoder is set if every GPU holds the whole image encoder (--mm-encoder-tp-mode data).
 	WholeEncoder bool
+	// AdapterRanks is the sum of the ranks of all LoRA slots. The slots count as weights, as in vLLM's log.
+	AdapterRanks int
 }
 
 func (s *Settings) isVLLM() bool { return s.Rule == OfAll || s.Rule == Measured }
@@ -150,6 +152,7 @@ func divideMemory(
 		TokenBytes: tokenBytes(d, reservesWindow),
 	}
 	memory.Weights += s.extraEncoderBytes(d)
+	memory.Weights += AdapterBytes(d, s.AdapterRanks) / float64(d.Layout.PP)
 	if memory.TokenBytes > 0 {
 		memory.TokenBytes += s.draftTokenBytes()
 	}

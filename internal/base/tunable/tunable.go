@@ -25,6 +25,8 @@ const (
 	PipelineParallel     = "latency.pipeline_parallel_size"
 	MaxNumSeqs           = "engine.max_num_seqs"
 	MaxModelLen          = "engine.max_model_len"
+	MaxLoRAs             = "engine.max_loras"
+	MaxLoRARank          = "engine.max_lora_rank"
 	GPUMemoryUtilization = "engine.gpu_memory_utilization"
 	PrefixCaching        = "engine.enable_prefix_caching"
 	Blocks               = "engine.num_gpu_blocks"
@@ -55,6 +57,7 @@ var settings = []Setting{
 	{Router, "router", "router", "* router"},
 	{TensorParallel, "TP", "tensor parallelism", "TP*"},
 	{DataParallel, "", "data parallelism", "DP*"},
+	{MaxLoRAs, "", "LoRA slots", "* LoRA slots"},
 	{KVCache, "", "the KV cache's format", "* KV cache"},
 	{HostRatio, "", "CPU offload", "CPU offload of * × the KV cache"},
 	{HostGiB, "", "CPU offload", "* GiB of CPU offload"},
